@@ -26,6 +26,7 @@ use node_api::url::encode;
 use node_playbooks::files::directory::Directory;
 use playbook::{Diagnostic, Dictionary, Severity};
 use preflight::PreflightArgs;
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -277,12 +278,13 @@ fn changes_at_node(files: &Files, client: &Client) -> Result<Changes, Failure> {
         print_status(&format_args!("{}; nothing was activated", format_error_count(&diagnostics)));
         Failure::AlreadyPrinted
     })?;
-    let active = match client.get::<PlaybookSummary>("/v1/playbooks/active") {
+    let active = match client.get::<PlaybookSummary<Box<RawValue>>>("/v1/playbooks/active") {
         Ok(active) => Some(active),
         Err(CallError::Refused(problem)) if problem.status == 404 => None,
         Err(error) => return Err(error.into()),
     };
-    Ok(diff::changes_from_active(active.as_deref(), &compiled.playbook.id, &compiled.source))
+    diff::changes_from_active(active.as_deref(), &compiled.playbook.id, &compiled.source)
+        .map_err(|error| Failure::Failed(format!("the active playbook can't be read: {error}")))
 }
 
 /// Compiles like the node: files of an already stored playbook are accepted under the rules for stored playbooks.

@@ -5,8 +5,9 @@
 use compiler::source::Source;
 use node_api::playbook::PlaybookSummary;
 use node_playbooks::files::edits::TRAINED_MODELS;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
 
 /// Maximum entries listed per section; the rest are only counted.
@@ -32,13 +33,37 @@ struct Section {
 }
 
 /// The changes from the active playbook (`GET /v1/playbooks/active`) to the local one.
-pub fn changes_from_active(active: Option<&PlaybookSummary>, to: &str, local: &Source) -> Changes {
-    let Some(active) = active else { return changes_between(None, &Value::Null, to, &json!(local)) };
-    let [old, new] = Source::without_common_offers([&active.document, local]).map(|source| json!(source));
+pub fn changes_from_active(
+    active: Option<&PlaybookSummary<Box<RawValue>>>,
+    to: &str,
+    local: &Source,
+) -> serde_json::Result<Changes> {
+    let Some(active) = active else { return Ok(changes_between(None, &Value::Null, to, &json!(local))) };
+    let [old, new] = without_common_offers([active.document.get(), &serde_json::to_string(local)?])?;
 
     let mut changes = changes_between(Some(&active.id), &old, to, &new);
     changes.omit_kept_trees(&old, &new);
-    changes
+    Ok(changes)
+}
+
+/// Parses two sources, except for the offers that have the same text in both. Those are nearly all of a large catalogue.
+fn without_common_offers(texts: [&str; 2]) -> serde_json::Result<[Value; 2]> {
+    let [old, new] = texts.map(|text| {
+        let mut sections: BTreeMap<&str, &RawValue> = serde_json::from_str(text)?;
+        let offers: Vec<&RawValue> =
+            serde_json::from_str(sections.remove("offers").map_or("[]", RawValue::get))?;
+        Ok::<_, serde_json::Error>((
+            json!(sections),
+            HashSet::<&str>::from_iter(offers.into_iter().map(RawValue::get)),
+        ))
+    });
+    let ((mut old, old_offers), (mut new, new_offers)) = (old?, new?);
+
+    old["offers"] =
+        old_offers.difference(&new_offers).map(|text| text.parse::<Value>()).collect::<Result<_, _>>()?;
+    new["offers"] =
+        new_offers.difference(&old_offers).map(|text| text.parse::<Value>()).collect::<Result<_, _>>()?;
+    Ok([old, new])
 }
 
 impl Changes {
@@ -213,16 +238,22 @@ mod tests {
     #[test]
     fn compares_the_active_playbook_with_the_local_one() {
         let source = |offers: &str| {
-            let text =
-                format!("tags: [{{id: age, type: int}}]\noffers: [{{id: w, value: {{clv: 1}}}}, {offers}]");
+            let text = format!(
+                "tags: [{{id: age, type: int}}]\noffers: [{{id: w, value: {{clv: 1}}, content: {{default: {{text: Hi}}}}}}, {offers}]"
+            );
             compile(&[("all.yaml".to_owned(), text)], &Dictionary::default()).unwrap().source
         };
         let active = fixture(json!({"id": "aaa", "document": source("{id: x}, {id: y, price: 1}")}));
-        let changes = |offers| changes_from_active(Some(&active), "bbb", &source(offers));
+        let changes = |offers| changes_from_active(Some(&active), "bbb", &source(offers)).unwrap();
 
         let expected = "from playbook aaa to bbb\noffers: 1 added, 1 removed, 1 changed\n  + z\n  - x\n  ~ y";
         assert_eq!(changes("{id: y, price: 2}, {id: z}").to_string(), expected);
-        assert!(changes_from_active(None, "bbb", &source("{id: z}")).to_string().contains("offers: 2 added"));
+        assert!(
+            changes_from_active(None, "bbb", &source("{id: z}"))
+                .unwrap()
+                .to_string()
+                .contains("offers: 2 added")
+        );
 
         assert!(changes("{id: x, title: X}, {id: y, price: 1}").are_only_titles());
         assert!(!changes("{id: x, title: X}, {id: y, price: 2}").are_only_titles());
