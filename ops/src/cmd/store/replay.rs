@@ -133,10 +133,10 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let force = if is_complete { "" } else { " --force" };
     match ends_at {
         Some(at) => {
-            print_status(&format_args!("the journal ends at {at}; what happened later is not restored"))
+            print_status(&format_args!("the journal ends at {at}; what happened later is not restored"));
         }
         None => {
-            print_status(&"these files have no fact to replay; check that they are the journal, and --since")
+            print_status(&"these files have no fact to replay; check that they are the journal, and --since");
         }
     }
     match format {

@@ -16,6 +16,9 @@ pub(super) struct ExternalSort(Sorter<DistinctKeys>);
 
 pub(super) struct SortedEntries(MergerIter<File, DistinctKeys>);
 
+/// A key and its value.
+type Entry<'a> = (&'a [u8], &'a [u8]);
+
 struct DistinctKeys;
 
 impl MergeFunction for DistinctKeys {
@@ -46,8 +49,7 @@ impl ExternalSort {
 }
 
 impl SortedEntries {
-    /// The next key and its value.
-    pub fn read(&mut self) -> Result<Option<(&[u8], &[u8])>, Failure> {
+    pub fn read(&mut self) -> Result<Option<Entry<'_>>, Failure> {
         self.0.next().map_err(|error| failure(&error))
     }
 }
