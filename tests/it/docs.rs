@@ -1,6 +1,7 @@
 //! The tutorials and guides run as written.
 
 mod agent;
+mod change_log;
 
 use crate::harness::manual::run_page;
 use std::fs;
