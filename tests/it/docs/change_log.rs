@@ -8,6 +8,7 @@ use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 use std::time::UNIX_EPOCH;
 use tests::root;
 
@@ -21,17 +22,15 @@ fn commands(beginning: &str) -> Vec<String> {
     indented.map(str::trim).filter(|command| command.starts_with(beginning)).map(str::to_owned).collect()
 }
 
-fn consent(state: &str, minute: u32) -> Json {
-    let at = format!("2026-02-01T{:02}:{:02}:00Z", minute / 60, minute % 60);
-    json!({"purpose": "marketing", "channel": "any", "state": state, "basis": "consent", "source": "test", "at": at})
+fn consent(state: &str, at: &str) -> Json {
+    json!([{"purpose": "marketing", "channel": "any", "state": state, "basis": "consent", "source": "test", "at": at}])
 }
 
-/// Leaves the traces that the queries look for: a long history of consents, a late opt-out, and an outcome that counts twice.
+/// Leaves the traces that the queries look for: a late opt-out, and an outcome that counts twice.
 fn harm(client: &Client, customer: &str) {
     let path = format!("/v1/customers/{customer}/consents");
-    let history = (0..512).map(|minute| consent(["withdrawn", "granted"][minute as usize % 2], 1 + minute));
-    client.json("PUT", &path, &Json::from_iter(history)).ok();
-    client.json("PUT", &path, &json!([consent("withdrawn", 0)])).ok();
+    client.json("PUT", &path, &consent("granted", "2026-02-02T00:00:00Z")).ok();
+    client.json("PUT", &path, &consent("withdrawn", "2026-02-01T00:00:00Z")).ok();
 
     let time = Timestamp::from_ms(UNIX_EPOCH.elapsed().unwrap().as_millis() as i64);
     for id in ["first", "again"] {
@@ -39,6 +38,17 @@ fn harm(client: &Client, customer: &str) {
         step["time"] = json!(time.to_string());
         client.send_event(&step);
     }
+}
+
+/// Adds the facts that 0.6.0 wrote for a nightly import of the same grant, until the history was full.
+fn repeat_grants(export: &Path, customers: &BTreeSet<String>) {
+    let facts = fs::read_to_string(export).unwrap();
+    let is_their_grant = |line: &&str| {
+        let fact: Json = serde_json::from_str(line).unwrap();
+        fact["data"]["state"] == "granted" && customers.contains(fact["subject"].as_str().unwrap())
+    };
+    let night = String::from_iter(facts.lines().filter(is_their_grant).map(|line| format!("{line}\n")));
+    fs::write(export, facts + &night.repeat(510)).unwrap();
 }
 
 #[test]
@@ -65,6 +75,8 @@ fn the_queries_list_every_harmed_customer_under_their_own_id() {
     for export in commands("rapport export ") {
         run(&export);
     }
+    repeat_grants(&home.path().join("consents.ndjson"), &harmed);
+
     let queries = commands("duckdb ");
     assert_eq!(queries.len(), 4);
     for query in queries {
