@@ -22,8 +22,6 @@ use playbook::base::timestamp::DAY_MS;
 use playbook::base::version::ClusterVersion;
 use storage::{StoreError, Ttl};
 
-/// Precedes the id of an import in the key of its position. Since `ClusterVersion::V7`.
-const CHECKPOINT_PREFIX: &str = "import-checkpoint/";
 const CHECKPOINT_TTL_MS: i64 = 35 * DAY_MS;
 const POSITION_BYTES_MAX: usize = 128;
 /// JSON readers keep a number of this many bytes exact.
@@ -69,8 +67,7 @@ pub async fn checkpoint(core: web::Data<Core>, body: Body<CheckpointBody>) -> Ap
         files::remember(&core, &key, (core.clock)()).await?;
     }
 
-    let import = &body.import;
-    let key = format!("{CHECKPOINT_PREFIX}{import}");
+    let key = checkpoint_key(&body.import);
     let ttl = Ttl { now_ms: (core.clock)().ms(), duration_ms: CHECKPOINT_TTL_MS };
     let document = Document::<String>::new(&*core.store, &key).with_ttl(ttl);
     let position = document.update_option(|stored| {
@@ -80,6 +77,11 @@ pub async fn checkpoint(core: web::Data<Core>, body: Body<CheckpointBody>) -> Ap
         Ok::<_, StoreError>(stored.clone())
     });
     Ok(reply::json(&CheckpointAnswer { position: position.await? }))
+}
+
+/// Since `ClusterVersion::V7`.
+fn checkpoint_key(import: &str) -> String {
+    format!("import-checkpoint/{import}")
 }
 
 fn validate(CheckpointBody { import, position, files, only }: &CheckpointBody) -> Result<(), Problem> {
