@@ -32,7 +32,7 @@ maps! {
         valid_to: Option<Text>;
         /// In the tenant's currency.
         price: Option<Located<f64>> = Number;
-        /// The value of an acceptance, by KPI. An offer without a value in the active KPI is worth 0.
+        /// The value of an acceptance, by KPI. An offer without a positive value in the active KPI is withheld with `no_value`.
         value: BTreeMap<String, Text> = Map(&Expression), title("map of formulas");
         /// Expected acceptance rate before any learning: under `default`, or by channel.
         prior: BTreeMap<String, Located<f64>> = Map(&Number), title("map of numbers"), keyed_by("channels") => {"default": 0.01};
