@@ -6,6 +6,7 @@ use super::components::{
 use super::newton::{self, Derivatives, Prior};
 use learning::history::HitRates;
 use playbook::base::limits::ITEMS_MAX;
+use std::collections::BTreeMap;
 
 /// The coefficients where nothing can be held out, which are also the prior's mean.
 pub(super) const DEFAULT: Scores = [0.5, 0.5, 8.0, 0.0, 1.0, 0.0, 1.0, 0.0, 0.5, 0.5];
@@ -34,10 +35,11 @@ struct Choice {
 
 /// The coefficients that best explain the later purchases of these customers.
 pub(super) fn fit(components: &Components<'_>, customers: &[usize]) -> Scores {
-    let mut scores = Vec::new();
+    let contenders = contenders(components, ALTERNATIVES);
+    let mut scores = components.common_scores();
     let choice = |customer: &usize| {
         components.score(*customer, &mut scores);
-        Choice::new(&scores, &components.later_purchases(*customer), *customer)
+        Choice::new(&scores, &contenders, &components.later_purchases(*customer), *customer)
     };
     let choices: Vec<Choice> = customers.iter().map(choice).collect();
 
@@ -72,12 +74,13 @@ pub(super) fn hit_rates<const N: usize>(
     coefficients: [&Scores; N],
 ) -> [HitRates; N] {
     let mut rates = [HitRates::default(); N];
-    let mut scores = Vec::new();
+    let contenders = contenders(components, ITEMS_MAX);
+    let mut scores = components.common_scores();
     for customer in customers {
         components.score(*customer, &mut scores);
         let bought = components.later_purchases(*customer);
         for (rates, coefficients) in rates.iter_mut().zip(coefficients) {
-            let list = best(&scores, coefficients, ITEMS_MAX);
+            let list = best(&scores, &contenders, coefficients, ITEMS_MAX);
             let hits = list.iter().filter(|offer| bought.contains(offer)).count();
             rates.first += f64::from(bought.contains(&list[0])) / customers.len() as f64;
             rates.listed += hits as f64 / (list.len() * customers.len()) as f64;
@@ -86,11 +89,19 @@ pub(super) fn hit_rates<const N: usize>(
     rates
 }
 
+/// The offers that can be among the best `count`, in order. Those without buyers tie, and the first ones win.
+fn contenders(components: &Components<'_>, count: usize) -> Vec<usize> {
+    let unsold = (0..components.offers.len()).filter(|ix| components.offers[*ix].buyer_count == 0);
+    let mut contenders = Vec::from_iter(unsold.take(count).chain(components.sold.iter().copied()));
+    contenders.sort_unstable();
+    contenders
+}
+
 /// The indices of the best offers, in order.
-pub(super) fn best(scores: &[Option<Scores>], coefficients: &Scores, count: usize) -> Vec<usize> {
+fn best(scores: &[Option<Scores>], contenders: &[usize], coefficients: &Scores, count: usize) -> Vec<usize> {
     let mut best: Vec<(f32, usize)> = Vec::with_capacity(count + 1);
-    for (ix, scores) in scores.iter().enumerate() {
-        let Some(score) = scores.as_ref().map(|scores| dot(scores, coefficients)) else { continue };
+    for &ix in contenders {
+        let Some(score) = scores[ix].as_ref().map(|scores| dot(scores, coefficients)) else { continue };
         if best.len() < count || score > best[count - 1].0 {
             best.insert(best.partition_point(|(other, _)| *other >= score), (score, ix));
             best.truncate(count);
@@ -101,7 +112,7 @@ pub(super) fn best(scores: &[Option<Scores>], coefficients: &Scores, count: usiz
 
 impl Choice {
     /// `seed` varies which of the lesser offers are sampled.
-    fn new(scores: &[Option<Scores>], bought: &[usize], seed: usize) -> Choice {
+    fn new(scores: &[Option<Scores>], contenders: &[usize], bought: &[usize], seed: usize) -> Choice {
         let mut mean = Vector::default();
         for scores in bought.iter().filter_map(|offer| scores[*offer]) {
             mean.iter_mut()
@@ -109,15 +120,16 @@ impl Choice {
                 .for_each(|(mean, score)| *mean += f64::from(score) / bought.len() as f64);
         }
 
-        // The offers bought must be among the alternatives, or the likelihood has no maximum.
-        let mut is_certain = vec![false; scores.len()];
-        best(scores, &DEFAULT, ALTERNATIVES).iter().chain(bought).for_each(|offer| is_certain[*offer] = true);
         let stride = scores.len().div_ceil(ALTERNATIVES);
-        let alternatives = scores.iter().enumerate().filter_map(|(ix, scores)| match *scores {
-            Some(scores) if is_certain[ix] || scores[REPEATS] > 0.0 => Some((scores, 1.0)),
-            Some(scores) if (ix + seed).is_multiple_of(stride) => Some((scores, stride as f64)),
-            _ => None,
-        });
+        let sampled = (seed.next_multiple_of(stride) - seed..scores.len()).step_by(stride);
+        let mut counts = BTreeMap::from_iter(sampled.map(|ix| (ix, stride as f64)));
+
+        // The offers bought must be among the alternatives, or the likelihood has no maximum.
+        let repeats = contenders.iter().filter(|ix| scores[**ix].is_some_and(|scores| scores[REPEATS] > 0.0));
+        let likeliest = best(scores, contenders, &DEFAULT, ALTERNATIVES);
+        counts.extend(likeliest.iter().chain(bought).chain(repeats).map(|ix| (*ix, 1.0)));
+
+        let alternatives = counts.into_iter().filter_map(|(ix, count)| Some((scores[ix]?, count)));
         Choice { weight: (bought.len() as f64).sqrt(), bought: mean, alternatives: alternatives.collect() }
     }
 

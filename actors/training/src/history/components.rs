@@ -49,6 +49,8 @@ pub(super) struct Components<'a> {
     /// By customer.
     baskets: Vec<Vec<Bought>>,
     pub offers: Vec<OfferComponents>,
+    /// The indices of the offers that have buyers. All others have the same scores, for every customer.
+    pub sold: Vec<usize>,
     /// By product: the offers with a weight for it.
     by_product: Vec<Vec<(u32, f32)>>,
 }
@@ -129,7 +131,8 @@ impl<'a> Components<'a> {
         let offers: Vec<OfferComponents> = neighbours.into_iter().enumerate().map(offer).collect();
 
         let by_product = transpose(&offers, sample.products.len());
-        Components { sample, end, half_life_days, baskets, offers, by_product }
+        let sold = Vec::from_iter((0..offers.len()).filter(|ix| offers[*ix].buyer_count > 0));
+        Components { sample, end, half_life_days, baskets, offers, sold, by_product }
     }
 
     /// Leaves neighbours to the offers without a regression. With nothing held out to weigh the two, they would count a link twice.
@@ -139,17 +142,21 @@ impl<'a> Components<'a> {
         self.by_product = transpose(&self.offers, self.by_product.len());
     }
 
-    /// Sets `scores` to those of a customer, by offer; `None` for an offer that the customer has and can't buy again.
-    pub fn score(&self, customer: usize, scores: &mut Vec<Option<Scores>>) {
-        scores.clear();
-        scores.extend(self.offers.iter().map(|offer| {
-            let mut scores = offer.scores;
-            for term in &offer.regression.terms {
-                scores[REGRESSION] += term.weight
+    /// The scores that are the same for all customers, by offer.
+    pub fn common_scores(&self) -> Vec<Option<Scores>> {
+        self.offers.iter().map(|offer| Some(offer.scores)).collect()
+    }
+
+    /// Turns the common scores, or another customer's, into this customer's; `None` for an offer that they have and can't buy again.
+    pub fn score(&self, customer: usize, scores: &mut [Option<Scores>]) {
+        for &ix in &self.sold {
+            let own = scores[ix].insert(self.offers[ix].scores);
+            for term in &self.offers[ix].regression.terms {
+                own[REGRESSION] += term.weight
                     * term.input.strength(self.sample, &self.sample.customers[customer], self.end) as f32;
             }
-            Some(scores)
-        }));
+        }
+
         let basket = &self.baskets[customer];
         let recency = |bought: &Bought| recency(self.end - bought.last_day, self.half_life_days);
 

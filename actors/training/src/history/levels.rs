@@ -45,7 +45,7 @@ pub(super) fn fit(
         }
     }
 
-    let mut scores = Vec::new();
+    let mut scores = components.common_scores();
     for (ix, customer) in sample.judged().iter().enumerate().take(FIRST_PLACES_MAX / pools.len().max(1)) {
         components.score(ix, &mut scores);
         let score = |offer: &usize| Some(dot(scores[*offer].as_ref()?, coefficients));

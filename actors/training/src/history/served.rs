@@ -48,30 +48,35 @@ pub(super) fn test(
     let products = describe_products(sample, components, coefficients, body);
     let count = customers.len() as f64;
 
-    let mut totals = [ServedHits::default(); 3];
-    let mut leads = Vec::new();
-    let mut scores = Vec::new();
-    for &customer in customers {
-        components.score(customer, &mut scores);
-        let owned = owned_plans(sample, customer, components.end);
-        let candidate = |(ix, scores): (usize, &Option<Scores>)| {
+    let lists_among = |offers: &[usize], scores: &[Option<Scores>], owned: &HashMap<&Name, usize>| {
+        let candidate = |&ix: &usize| {
             let product = &products[ix];
-            let score = f64::from(dot(scores.as_ref().filter(|_| product.is_on_sale)?, coefficients));
+            let score = f64::from(dot(scores[ix].as_ref().filter(|_| product.is_on_sale)?, coefficients));
             let log_odds = product.level + if product.is_sold { score } else { 0.0 };
-            let (value, revenue) = added_by(ix, playbook, &products, &owned)?;
+            let (value, revenue) = added_by(ix, playbook, &products, owned)?;
             let priority = value * playbook.offers[ix].lever_factor() / (1.0 + (-log_odds).exp());
             Some(Candidate { ix, priority, revenue })
         };
-        let by_model = Vec::from_iter(scores.iter().enumerate().filter_map(candidate));
-        let by_sales = Vec::from_iter(by_model.iter().map(|candidate| Candidate {
-            priority: candidate.revenue * products[candidate.ix].recent_buyers,
-            ..*candidate
-        }));
+        lists(&Vec::from_iter(offers.iter().filter_map(candidate)), &products, playbook)
+    };
 
+    // Most offers rank alike for everybody. Those that lose among themselves are in nobody's list.
+    let mut scores = components.common_scores();
+    let is_personal =
+        |ix: &usize| components.offers[*ix].buyer_count > 0 || playbook.offers[*ix].replaces_family();
+    let (mut contenders, others): (Vec<usize>, Vec<usize>) = (0..products.len()).partition(is_personal);
+    contenders
+        .extend(lists_among(&others, &scores, &HashMap::new()).iter().flatten().map(|listed| listed.ix));
+    contenders.sort_unstable();
+    contenders.dedup();
+
+    let mut totals = [ServedHits::default(); 3];
+    let mut leads = Vec::new();
+    for &customer in customers {
+        components.score(customer, &mut scores);
+        let owned = owned_plans(sample, customer, components.end);
         let bought = components.later_purchases(customer);
-        let hits =
-            [(&by_model, playbook.family_max), (&by_sales, playbook.family_max), (&by_model, ITEMS_MAX)]
-                .map(|(candidates, family_max)| count_hits(&list(candidates, family_max, playbook), &bought));
+        let hits = lists_among(&contenders, &scores, &owned).map(|list| count_hits(&list, &bought));
         for (total, hits) in totals.iter_mut().zip(hits) {
             total.rates.first += hits.rates.first / count;
             total.rates.listed += hits.rates.listed / count;
@@ -163,6 +168,16 @@ fn added_by(
         revenue -= products[replaced].revenue;
     }
     (value > 0.0).then_some((value, revenue))
+}
+
+/// The model's list, that of the best sellers, and the model's without the limit for each family.
+fn lists(by_model: &[Candidate], products: &[Product], playbook: &Playbook) -> [Vec<Candidate>; 3] {
+    let by_sales = Vec::from_iter(by_model.iter().map(|candidate| Candidate {
+        priority: candidate.revenue * products[candidate.ix].recent_buyers,
+        ..*candidate
+    }));
+    [(by_model, playbook.family_max), (&by_sales[..], playbook.family_max), (by_model, ITEMS_MAX)]
+        .map(|(candidates, family_max)| list(candidates, family_max, playbook))
 }
 
 fn list(candidates: &[Candidate], family_max: usize, playbook: &Playbook) -> Vec<Candidate> {
