@@ -196,7 +196,6 @@ pub fn decide_with(
 ) -> DecisionEffects {
     let cx = DecisionContext::new(customer, playbook, request, env);
     let key = recommendation_key(&cx);
-    ranker.prepare(&cx);
     let leading = LeadingOffer::new(&cx, &key, ranker);
 
     let mut selection = ranker.rank(&cx, leading.lead);
@@ -570,12 +569,13 @@ pub(crate) struct LeadingOffer<'a> {
 
 impl<'a> LeadingOffer<'a> {
     /// In order of precedence: a pin, a context weight with `first`, a presented offer, the current top recommendation, the head of a
-    /// marketer's own list. All but a presented offer must pass the checks and have a positive value. `ranker` must be prepared for `cx`.
+    /// marketer's own list. All but a presented offer must pass the checks and have a positive value. Prepares `ranker` for `cx`.
     pub(crate) fn new(
         cx: &DecisionContext<'a>,
         key: &RecommendationKey<'_>,
         ranker: &mut impl Ranker,
     ) -> Self {
+        ranker.prepare(cx);
         let offers = &cx.inputs.playbook.offers;
         let may_be_shown = |id: &Name| {
             cx.inputs.playbook.offer_ix(id).is_some_and(|ix| arbitration::check_one(cx, ix).is_ok())

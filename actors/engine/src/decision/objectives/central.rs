@@ -135,7 +135,6 @@ impl LoggedDecision {
         let (customer, env) = self.restore_inputs(id, playbook, &active.priors)?;
         let cx = DecisionContext::new(&customer, playbook, &self.request, &env);
         let mut ranker = Kernel::for_current_thread();
-        ranker.prepare(&cx);
         let leading = LeadingOffer::new(&cx, &recommendation_key(&cx), &mut ranker);
         let selection = ranker.rank(&cx, leading.lead);
         let has_pressure = customer.contacts.findings().is_none_or(|summary| summary.pressure.is_some());

@@ -58,7 +58,6 @@ impl Trial {
             let cx = (is_held_out && supplies_trials)
                 .then(|| DecisionContext::new(customer, playbook, request, env).without_assignments())?;
             let mut ranker = Kernel::for_current_thread();
-            ranker.prepare(&cx);
             let leading = LeadingOffer::new(&cx, &recommendation_key(&cx), &mut ranker);
             let mut selection = ranker.rank(&cx, leading.lead);
             let trial = choose_and_steer(&cx, &leading, &mut selection, env, &mut ranker).trial?;

@@ -9,6 +9,7 @@ use crate::decision::script::check_text;
 use crate::decision::stages::replacement::{OwnedPlans, owned_offers};
 use crate::rendering::localiser::Localiser;
 use fearless_simd::dispatch;
+use playbook::base::decision_request::OfferFilter;
 use playbook::contact_rules::SuppressScope;
 use playbook::index::OfferIndex;
 use playbook::index::bits::{Bits, OfferSet};
@@ -49,6 +50,15 @@ pub fn screen(
                 withheld.record(cx, representative, reason, class.size);
             }
         }
+    }
+    if let Some(OfferFilter::Offers(ids)) = &cx.inputs.request.offer_filter {
+        scratch.marked.copy_from(&scratch.survivors);
+        ids.iter()
+            .filter_map(|id| cx.inputs.playbook.offer_ix(id))
+            .for_each(|ix| scratch.marked.remove(ix as u32));
+        observe(ExclusionReason::NotRequested, Excluded::Set(&scratch.marked));
+        withheld
+            .record_indefinite(ExclusionReason::NotRequested, scratch.survivors.subtract(&scratch.marked));
     }
     if cx.inputs.request.offer_filter.is_some() {
         scratch.marked.fill(index.offer_count);
