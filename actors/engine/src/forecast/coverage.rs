@@ -36,7 +36,7 @@ const GROUP_MIN: u64 = 20;
 const RATIO_MIN: f64 = 0.8;
 const STANDARD_ERRORS_MIN: f64 = 3.0;
 /// The name of the group that collects all remaining values.
-const OTHER: &str = "(other)";
+pub const OTHER: &str = "(other)";
 
 /// Accumulates a coverage report one customer at a time.
 pub struct Coverage {

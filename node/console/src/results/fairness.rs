@@ -11,6 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
+use engine::forecast::coverage::OTHER;
 use maud::{Html, html};
 use node_api::playbook::{PlaybookFile, PlaybookFilesAnswer};
 use node_api::preflight::{PreflightAnswer, TagGroupsAnswer};
@@ -115,7 +116,7 @@ async fn load(context: &PageContext, kind: &str) -> Result<Option<PreflightAnswe
 }
 
 fn has_groups(tag: &TagGroupsAnswer) -> bool {
-    tag.groups.iter().any(|group| group.value.as_deref().is_some_and(|value| value != "(other)"))
+    tag.groups.iter().any(|group| group.value.as_deref().is_some_and(|value| value != OTHER))
 }
 
 fn disparities(context: &PageContext, tag: &TagGroupsAnswer) -> Html {
