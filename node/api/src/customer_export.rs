@@ -26,6 +26,8 @@ pub struct CustomerExportQuery {
     /// The number of parts to split the customers into, 1 to 4096. Parts can be read concurrently, from any node.
     #[serde(default, deserialize_with = "strict::integer_in_query")]
     pub parts: Option<i64>,
+    /// Only these tags, separated by commas; default: all.
+    pub tags: Option<String>,
 }
 
 /// A page of the snapshot.

@@ -1,6 +1,7 @@
 //! `GET /v1/export/customers`: the tags and consents of all customers.
 
 use actix_web::{HttpRequest, web};
+use engine::decision::script::external_value;
 use engine::state::Customer;
 use node_api::consent::ConsentAnswer;
 use node_api::customer_export::{CustomerExportPage, CustomerExportQuery, ExportedCustomer};
@@ -13,7 +14,6 @@ use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::scan::scan_page;
 use playbook::Tag;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// One page, without the private tags that the caller may not see.
@@ -25,27 +25,31 @@ pub async fn export_customers(
     let page = parse_part_page(query.limit, query.cursor.as_ref(), query.part, query.parts)?;
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
     let mask = TagMask::from_request(&request, &core);
-    let (hidden, visible): (Vec<&Tag>, _) = playbook.tags.values().partition(|tag| mask.hides(tag));
+    let is_wanted =
+        |tag: &&Tag| query.tags.as_ref().is_none_or(|ids| ids.split(',').any(|id| *id == *tag.id));
+    let (hidden, visible): (Vec<&Tag>, Vec<&Tag>) =
+        playbook.tags.values().filter(is_wanted).partition(|tag| mask.hides(tag));
     let hidden_tags = hidden.iter().map(|tag| tag.id.clone()).collect();
-    let tags: BTreeMap<_, _> = visible.iter().map(|tag| (tag.id.clone(), tag.kind.as_str().into())).collect();
+    let tags = visible.iter().map(|tag| (tag.id.clone(), tag.kind.as_str().into())).collect();
+    let mut visible = Vec::from_iter(visible.iter().map(|tag| (tag.id.clone(), tag.number)));
+    visible.sort_unstable();
+
     let key = SubjectKey::load_or_create(&*core.store).await?;
     let now = (core.clock)();
-    let visible = tags.clone();
     let scan = scan_page(&core, page, move |mut customer: Customer| {
         customer.refresh(&playbook, now);
-        let view = customer.view(&playbook, now);
-        let values = view.tags.iter().filter(|tag| !tag.stale && visible.contains_key(&tag.id));
+        let own_id = customer.customer_id();
+        let values = visible.iter().filter_map(|(id, number)| {
+            let value = customer.fresh_tag(*number, &playbook, now)?;
+            Some((id.clone(), to_json(&external_value(&playbook, *number, value))))
+        });
         Some(ExportedCustomer {
-            customer: view.customer.as_str().to_owned(),
-            subject_hash: key.hash(view.customer.as_str()),
+            customer: own_id.as_str().to_owned(),
+            subject_hash: key.hash(own_id.as_str()),
             exported_at: Time(now),
-            aliases: customer
-                .ids()
-                .filter(|id| *id != view.customer)
-                .map(|id| id.as_str().to_owned())
-                .collect(),
-            tags: values.map(|tag| (tag.id.clone(), to_json(&tag.value))).collect(),
-            consents: view.consents.iter().map(ConsentAnswer::from_record).collect(),
+            aliases: customer.ids().filter(|id| id != own_id).map(|id| id.as_str().to_owned()).collect(),
+            tags: values.collect(),
+            consents: customer.consents.current().iter().map(ConsentAnswer::from_record).collect(),
         })
     });
     let (customers, _, next_cursor) = scan.await?;

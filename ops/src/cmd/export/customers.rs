@@ -38,8 +38,13 @@ type Writer = fn(&File, &[Column], Rows<'_>) -> io::Result<()>;
 pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
     let target = args.out.as_deref().map(|path| Ok::<_, Failure>((path, writer_for(path)?))).transpose()?;
     let client = args.call.client().with_reconnects()?;
-    let query =
-        |cursor| CustomerExportQuery { limit: Some(PAGE_ROWS), cursor, part: args.part, parts: args.parts };
+    let query = |cursor| CustomerExportQuery {
+        limit: Some(PAGE_ROWS),
+        cursor,
+        part: args.part,
+        parts: args.parts,
+        tags: None,
+    };
     let mut pages =
         pages(|cursor| client.query::<CustomerExportPage>("/v1/export/customers", &query(cursor)));
     let Some(first) = pages.next().transpose()?.map(|page| page.into_inner()) else { return Ok(()) };

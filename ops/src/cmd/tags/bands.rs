@@ -54,8 +54,12 @@ fn sample(args: &BandsArgs) -> Result<Vec<f64>, Failure> {
     let tag = args.tag.as_str();
     let mut values = Vec::new();
     let mut customers = 0;
-    let query =
-        |cursor| CustomerExportQuery { limit: Some(PAGE_ROWS), cursor, ..CustomerExportQuery::default() };
+    let query = |cursor| CustomerExportQuery {
+        limit: Some(PAGE_ROWS),
+        cursor,
+        tags: Some(tag.to_owned()),
+        ..CustomerExportQuery::default()
+    };
     for page in pages(|cursor| client.query::<CustomerExportPage>("/v1/export/customers", &query(cursor))) {
         let page = page?.into_inner();
         if !page.tags.get(tag).is_some_and(|kind| *kind == "int" || *kind == "number") {
