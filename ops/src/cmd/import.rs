@@ -27,6 +27,7 @@ mod check;
 mod history;
 mod send;
 mod rejects;
+mod external_sort;
 mod transfer;
 
 pub use send::TableArgs;

@@ -4,7 +4,7 @@
 //! interrupted part can be sent again. History is [grouped](grouping) by customer first, across its files.
 
 mod checkpoint;
-mod external_sort;
+mod event_counts;
 mod grouping;
 
 use super::check::{self, check_with, require_pass};
@@ -16,6 +16,7 @@ use crate::error::{Failure, file_failure};
 use crate::output::{OutputFormat, print_status};
 use checkpoint::{Checkpoint, Position};
 use clap::Args;
+use event_counts::{EventCounts, events_per_customer_max};
 use grouping::RowsBySubject;
 use node_api::import_checks::{ImportCheckAnswer, ImportSample};
 use node_api::import_parts::LIST_LEN_MAX;
@@ -37,8 +38,6 @@ the event's data.
 Repeating an import is harmless: a node deduplicates events for 48 hours, and after that stops a file that it has \
 imported before. With --force, its events count twice. An interrupted import resumes if you repeat its command.";
 
-/// They take 4 MB.
-const COUNTERS: usize = 1 << 20;
 /// The event ids that a part may add to one customer. The rest of what a node keeps is for live events and the customer's other ids.
 const PART_IDS_MAX: usize = EVENT_IDS_MAX / 4;
 const ROUTE: ImportRoute = ImportRoute::EVENTS;
@@ -314,31 +313,4 @@ impl Import<'_> {
     fn only_parameter(&self) -> String {
         self.args.only.as_ref().map_or_else(String::new, |tags| format!("&only={}", encode(tags)))
     }
-}
-
-/// The events of each customer, in constant memory. Hash collisions can only raise a count.
-struct EventCounts(Vec<u32>);
-
-impl Default for EventCounts {
-    fn default() -> Self {
-        EventCounts(vec![0; COUNTERS])
-    }
-}
-
-impl EventCounts {
-    /// Returns the count of the row's customer, or 0 if it has none.
-    fn add(&mut self, row: &std::io::Result<Row>) -> u32 {
-        let Ok(Row::Ready(row)) = row else { return 0 };
-        let count = &mut self.0[row.customer.hash64() as usize % COUNTERS];
-        *count += 1;
-        *count
-    }
-}
-
-fn events_per_customer_max(file: &mut OpenedFile) -> Result<u64, Failure> {
-    let mut counts = EventCounts::default();
-    let (rows, bar) = file.rows()?;
-    let count_max = rows.take_while(Result::is_ok).map(|row| counts.add(&row)).max();
-    bar.finish_and_clear();
-    Ok(count_max.unwrap_or_default().into())
 }

@@ -4,6 +4,8 @@ mod correction;
 mod matches;
 mod unknown_customers;
 
+use super::external_sort::by_subject;
+use super::opened_file::Rows;
 use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, open_built_in, send_and_count};
 use crate::client::Client;
@@ -69,9 +71,12 @@ pub fn run(args: &PurchasesArgs) -> Result<(), Failure> {
         }
     } else {
         let count = |row: &std::io::Result<_>| row.iter().for_each(|row| matches.count(row));
+        // A pipe may never end.
+        let is_sorted = file.is_rereadable();
+        let order = |rows| if is_sorted { Box::new(by_subject(rows)) as Rows } else { rows };
         let (counts, result) =
             send_and_count(&mut file, ImportRoute::import("/v1/imports/purchases"), "", transfer, |rows| {
-                rows.inspect(count)
+                order(rows).inspect(count)
             });
         result.and_then(|()| transfer.check_rejected(&counts))?;
     }

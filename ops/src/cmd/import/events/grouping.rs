@@ -4,15 +4,15 @@
 //! each is complete before the next begins. A node orders the events of one subject only, and retires ids after a request's other events.
 //! So a customer's next wave begins at another subject, after a retirement, and with each part. Most customers need only the first.
 
-use super::external_sort::{ExternalSort, SortedEntries};
 use crate::client::Client;
+use crate::cmd::import::external_sort::{
+    ExternalSort, SortedEntries, as_read_result, decode, encode, subject_key,
+};
 use crate::cmd::import::send::SendPart;
 use crate::error::Failure;
 use node_api::import_parts::{LIST_LEN_MAX, SubjectGroupsAnswer, SubjectsBody};
 use node_ingest::events::RETIRED_EVENT;
 use node_tables::row::{ReadyRow, Row};
-use playbook::base::msgpack::{self, Reader};
-use std::io;
 
 /// The rows that wait in memory for the groups of their subjects.
 const WAITING_BYTES_MAX: usize = 16 << 20;
@@ -54,9 +54,7 @@ struct CustomerWaves {
 
 impl RowsBySubject {
     pub fn add(&mut self, row: &ReadyRow) -> Result<(), Failure> {
-        // No id contains a control character.
-        let key = [row.customer.as_str().as_bytes(), &[0], &row.line.to_be_bytes()].concat();
-        self.0.insert(&key, &encode(row))
+        self.0.insert(&subject_key(row, row.line), &encode(row))
     }
 
     pub fn group(self, client: &Client) -> Result<GroupedRows, Failure> {
@@ -67,7 +65,7 @@ impl RowsBySubject {
 
         while let Some((key, row)) = by_subject.read()? {
             let Some(([subject @ .., 0], line)) = key.split_last_chunk() else {
-                unreachable!("`add` made the key")
+                unreachable!("`subject_key` made it")
             };
             if subject != last_subject {
                 (last_subject, count) = (subject.to_vec(), 0);
@@ -193,20 +191,4 @@ impl Wave {
         let [part, number, ..] = key.as_chunks().0 else { unreachable!("`send` made the key") };
         Wave { part: u32::from_be_bytes(*part), number: u32::from_be_bytes(*number) }
     }
-}
-
-fn as_read_result(row: Result<Option<Row>, Failure>) -> Option<io::Result<Row>> {
-    row.map_err(|failure| io::Error::other(failure.to_string())).transpose()
-}
-
-fn encode(ReadyRow { line, customer, json, raw }: &ReadyRow) -> Vec<u8> {
-    let mut bytes = msgpack::to_vec(&(line, customer, raw));
-    bytes.extend_from_slice(json);
-    bytes
-}
-
-fn decode(bytes: &[u8]) -> ReadyRow {
-    let mut reader = Reader::new(bytes);
-    let (line, customer, raw) = reader.read().expect("`encode` wrote it");
-    ReadyRow { line, customer, json: reader.rest().to_vec(), raw }
 }
