@@ -102,6 +102,11 @@ impl PlanFamilies {
         self.families.get(&offer.family).filter(|_| can_be_plan(offer))
     }
 
+    /// Whether some offer of the family has `replaces: family`.
+    pub fn contains(&self, family: &str) -> bool {
+        self.families.contains_key(family)
+    }
+
     /// In no particular order.
     pub fn names(&self) -> impl Iterator<Item = &Name> {
         self.families.keys()

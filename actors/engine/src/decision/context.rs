@@ -33,6 +33,7 @@ use playbook::contact_rules::OnQuiet;
 use playbook::experiments::{ArmLever, Holdout};
 use playbook::offer::{Offer, OfferKind, OfferScope};
 use playbook::{LawfulBasis, Name, Playbook, Rule, TagNumber};
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 /// The context of one decision: its rule inputs, and precomputed state shared by all offers.
@@ -73,7 +74,8 @@ pub struct DecisionContext<'a> {
     features: CustomerFeatures,
     /// The same for the linear model that finds the candidates of trees.
     ranking_features: Option<CustomerFeatures>,
-    history: HistoryFeatures,
+    /// On first use, since a screening needs none.
+    history: OnceCell<HistoryFeatures>,
     /// The rules of the incremental model that this customer meets.
     matching_rules: u128,
     decision_id: String,
@@ -151,11 +153,7 @@ impl<'a> DecisionContext<'a> {
             address: address_for_request(&inputs, env),
             features: env.priors.model().map(features).unwrap_or_default(),
             ranking_features: ranking.model.as_ref().filter(|_| has_trees(&env.priors)).map(features),
-            history: ranking
-                .history
-                .as_ref()
-                .map(|model| history_features(model, &inputs))
-                .unwrap_or_default(),
+            history: OnceCell::new(),
             matching_rules: env.priors.effects().map_or(0, |model| {
                 rules_for(model, basis).matching(&request.channel, &|tag| inputs.training_tag(tag))
             }),
@@ -253,7 +251,8 @@ impl<'a> DecisionContext<'a> {
 
     #[inline]
     pub(crate) fn history(&self) -> Option<History<'_>> {
-        self.ranking().history.as_deref().map(|model| History { model, features: &self.history })
+        let model = self.ranking().history.as_deref()?;
+        Some(History { model, features: self.history.get_or_init(|| history_features(model, &self.inputs)) })
     }
 
     /// The learned model, if it is not the one that ranks all offers.

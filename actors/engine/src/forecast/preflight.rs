@@ -298,13 +298,12 @@ impl Preflight {
             let decision = decide(customer, playbook, &inbound_request(channel.clone()), &env).decision;
             self.decisions += 1;
             self.empty_decisions += u64::from(decision.items.is_empty());
-            let index_of = |id: &Name| playbook.offers.binary_search_by(|offer| offer.id.cmp(id)).ok();
             for item in &decision.items {
-                if let Some(ix) = index_of(&item.offer) {
+                if let Some(ix) = playbook.offer_ix(&item.offer) {
                     self.counts[ix].shown += 1;
                 }
             }
-            if let Some(ix) = best_item(&decision).and_then(|best| index_of(&best.offer)) {
+            if let Some(ix) = best_item(&decision).and_then(|best| playbook.offer_ix(&best.offer)) {
                 self.counts[ix].first += 1;
             }
             decisions.push(decision);

@@ -181,7 +181,7 @@ fn find_upgrades(
         Some(_) => BTreeSet::from_iter(cx.inputs.playbook.plan_families.names()),
         None => BTreeSet::from_iter(owned_offers(&cx.inputs).map(|ix| &offers[ix].family)),
     };
-    for family in families {
+    for family in families.into_iter().filter(|family| cx.inputs.playbook.plan_families.contains(family)) {
         let mut owned = None;
         for &ix in index.families.find_all(offers, |offer| &offer.family, family) {
             let offer = &offers[ix as usize];
