@@ -13,7 +13,7 @@ use crate::error::Problem;
 use crate::metrics;
 use crate::page_session;
 use crate::request::{customer_id, percent_decoded};
-use crate::routes::{Method, Route};
+use crate::routes::{CUSTOMER_PATH, Method, Route};
 use crate::{Core, origins, revocation};
 use actix_web::body::BoxBody;
 use actix_web::dev::{ServiceRequest, ServiceResponse};
@@ -474,7 +474,7 @@ fn should_audit(caller: &Caller, route: &Route, query: &str) -> bool {
 
 fn audit_entry(core: &Core, caller: &Caller, route: &Route, response: &ServiceResponse) -> AuditEntry {
     let request = response.request();
-    let is_customer_route = route.path.starts_with("/v1/customers/{id}");
+    let is_customer_route = route.path.starts_with(CUSTOMER_PATH);
     // A customer id may be anywhere in the path, so for such paths only the pseudonym is recorded.
     let customer = if is_customer_route {
         customer_id(request, route.path).ok()

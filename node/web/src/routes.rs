@@ -22,6 +22,9 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
+/// The start of the path of each route for one customer.
+pub(crate) const CUSTOMER_PATH: &str = "/v1/customers/{id}";
+
 playbook::string_enum! {
     /// An HTTP method.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -255,7 +258,7 @@ pub struct RouteTable {
     /// Keyed by path, which is also the name under which a route is registered.
     metrics: HashMap<&'static str, RouteMetrics>,
     health_paths: Vec<&'static str>,
-    /// The hot routes whose path has no parameter.
+    /// The hot routes whose path has no parameter but the customer, which is read without the router.
     direct_routes: Vec<&'static Route>,
     description: OnceLock<serde_json::Value>,
 }
@@ -272,7 +275,8 @@ impl RouteTable {
                 .map(|route| route.path)
                 .collect(),
             direct_routes: routes()
-                .filter(|route| route.is_hot && route.is_disabled.is_none() && !route.path.contains('{'))
+                .filter(|route| route.is_hot && route.is_disabled.is_none())
+                .filter(|route| !route.path.trim_start_matches(CUSTOMER_PATH).contains('{'))
                 .collect(),
             description: OnceLock::new(),
         }
@@ -341,10 +345,10 @@ impl RouteTable {
         app.default_service(web::to(no_such_route));
     }
 
-    /// The hot route that a request names literally. Such a request skips the router, which would allocate a future at each of its levels.
+    /// The direct route of a request. It skips the router, which would run a regular expression, and allocate a future at each of its levels.
     pub(crate) fn find_direct(&self, request: &RequestHead) -> Option<&'static Route> {
         let is_named = |route: &&Route| {
-            route.path == request.uri.path() && route.method.as_str() == request.method.as_str()
+            route.method.as_str() == request.method.as_str() && matches_path(route.path, request.uri.path())
         };
         self.direct_routes.iter().copied().find(is_named).filter(|_| request.uri.query().is_none())
     }
@@ -372,6 +376,13 @@ impl RouteTable {
 async fn no_such_route(request: HttpRequest) -> Problem {
     let detail = format!("no route {} {}; /openapi.json lists all routes", request.method(), request.path());
     Problem::not_found("not_found", detail)
+}
+
+/// Whether the paths are equal, but for the value of `{id}`.
+fn matches_path(route: &str, requested: &str) -> bool {
+    let mut requested = requested.split('/');
+    route.split('/').all(|part| requested.next().is_some_and(|text| part == text || part == "{id}"))
+        && requested.next().is_none()
 }
 
 /// The router's pattern for a path. It matches an empty id, so that the error is a bad id rather than an unknown route.
@@ -406,5 +417,14 @@ mod tests {
         let has = |name| has_parameter("/v1/{contact_id}/id/{verb}", name);
         assert!(has("contact_id") && has("verb"));
         assert!(!has("id") && !has("contact") && !has("verbs"));
+    }
+
+    #[test]
+    fn a_direct_route_takes_any_id_but_no_other_path() {
+        let matches = |path| matches_path("/v1/customers/{id}/decisions", &format!("/v1/customers/{path}"));
+        assert!(["a/decisions", "a%2Fb/decisions", "/decisions"].into_iter().all(matches));
+        assert!(
+            !["a", "a/decisions/", "a/decisions/d1", "a/b/decisions", "a/decision"].into_iter().any(matches)
+        );
     }
 }
