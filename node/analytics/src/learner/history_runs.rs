@@ -16,7 +16,7 @@ use learning::active::PlaybookState;
 use learning::history::{HistoryReport, HistoryTable};
 use learning::interactions::InteractionTable;
 use node_api::scan::ScanPage;
-use node_runtime::jobs::Job;
+use node_runtime::jobs::{Job, JobContext};
 use node_runtime::store::kv::Document;
 use node_runtime::store::model_tables::find_history;
 use node_web::Core;
@@ -170,7 +170,7 @@ impl HistoryRun {
 
 pub(crate) fn start_job(core: &Arc<Core>) {
     let job = Job::periodic(LEARNING_HISTORY, FALLBACK_INTERVAL).watching(LEARNING_HISTORY);
-    core.singleton(job.retry_after(super::RETRY_AFTER), async |core, _| Ok(run_if_due(core).await?));
+    core.singleton(job.retry_after(super::RETRY_AFTER), async |core, job| Ok(run_if_due(core, job).await?));
 }
 
 pub(crate) async fn clear(core: &Core) -> Result<(), StoreError> {
@@ -206,7 +206,7 @@ pub(super) async fn unpublished_table(
     }
 }
 
-async fn run_if_due(core: &Core) -> Result<(), StoreError> {
+async fn run_if_due(core: &Core, job: &JobContext) -> Result<(), StoreError> {
     let Some(active) = learning_playbook(core) else {
         return Ok(());
     };
@@ -214,7 +214,8 @@ async fn run_if_due(core: &Core) -> Result<(), StoreError> {
     let runs = || HistoryRuns::document(&*core.store);
     // Most passes have nothing to do, and need no consensus to find that out.
     let mut stored = runs().peek_or_default().await?;
-    if stored.running().is_none() && stored.next.is_none_or(|next| next.at > now) {
+    let is_deferred = core.jobs.is_deferred() && !job.is_awaited();
+    if stored.running().is_none() && (is_deferred || stored.next.is_none_or(|next| next.at > now)) {
         return Ok(());
     }
     let begin = |runs: &mut HistoryRuns| Some((runs.begin_attempt(now)?, runs.clone()));

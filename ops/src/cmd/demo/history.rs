@@ -170,7 +170,7 @@ impl History<'_> {
             if has_price_rise { player.import_price_rise(batch) } else { Ok(()) }
         })?;
 
-        // The node repeats this run every week.
+        // The node repeats this run when it is a week old and the learner trains.
         if day == 0 {
             self.post("/v1/learning/history", &json!({}))?;
             self.wait_for_jobs(living)?;
