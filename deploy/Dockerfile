@@ -27,8 +27,6 @@ COPY --from=build /src/deploy/warehouse /usr/share/rapport/warehouse
 RUN install -d -o rapport -m 700 /admin /var/lib/rapport-journal
 USER rapport
 ENV RAPPORT_HTTP=0.0.0.0:8080 RAPPORT_DATA_DIR=/var/lib/rapport RAPPORT_LOG_FORMAT=json
-# Otherwise the allocator returns the memory of each batch to the kernel.
-ENV MIMALLOC_PURGE_DELAY=1000
 EXPOSE 8080 7080
 # SIGTERM hands the shards over and finishes what is in hand, at most drain_ms (15 s): give the container longer than that.
 STOPSIGNAL SIGTERM
