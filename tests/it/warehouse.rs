@@ -301,13 +301,21 @@ fn export_hides_private_tags_by_role_and_leaves_no_partial_file() {
     let admin = fs::read_to_string(&token_file).unwrap();
     let token = |role: &str| run(&admin, &["access", "token", "create", "--name", role, "--role", role]).1;
 
-    let (_, line, stderr) = run(&token("reader"), &["export", "customers"]);
+    let reader = token("reader");
+    let (_, line, stderr) = run(&reader, &["export", "customers"]);
     let row: Json = serde_json::from_str(&line).unwrap();
     assert_eq!(
         (&row["customer"], &row["tags"], &row["consents"][0]["state"]),
         (&json!("+491701"), &json!({"age": 30}), &json!("granted"))
     );
     assert!(stderr.contains("left out: city"), "{stderr}");
+
+    let only_city = |token: &str| {
+        let authorization = format!("Bearer {}", token.trim());
+        let path = "/v1/export/customers?tags=city,unknown";
+        node.client().send("GET", path, &[("authorization", &authorization)], b"").ok()["customers"][0]["tags"].clone()
+    };
+    assert_eq!([only_city(&admin), only_city(&reader)], [json!({"city": "Köln, Süd"}), json!({})]);
 
     assert_eq!(run(&admin, &["export", "customers", "--out", "all.csv"]).0, 0);
     let csv = fs::read_to_string(home.path().join("all.csv")).unwrap();
