@@ -26,7 +26,7 @@ pub(super) fn by_subject(
         while let Some(sort) = &mut unsorted {
             match rows.next() {
                 Some((position, Ok(Row::Ready(row)))) => {
-                    sort.insert(&subject_key(&row, position), &encode(&row))?
+                    sort.insert(&subject_key(&row, position), &encode(&row))?;
                 }
                 Some((_, other)) => {
                     return other.map(Some).map_err(|error| Failure::Failed(error.to_string()));
