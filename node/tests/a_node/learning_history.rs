@@ -387,6 +387,8 @@ fn a_wrong_history_and_its_model_are_removed() {
     import_history(client);
     let unlearned = items();
     learn(client, &json!({}));
+    // The other node may own the viewer, and loads a model a little later.
+    wait_until("the model decides", || items() != unlearned);
     let learned = items();
 
     let customers = || buyers().chain(["viewer".to_owned()]);
@@ -400,7 +402,7 @@ fn a_wrong_history_and_its_model_are_removed() {
 
     import(client, "purchases/remove", wrong());
     learn(client, &json!({}));
-    assert_eq!(items(), learned);
+    wait_until("the list is as before the wrong import", || items() == learned);
 
     assert_eq!(client.send("DELETE", HISTORY, &[], b"").status, 200);
     wait_until("no node has the model", || clients.iter().all(|client| learned_at(client).is_null()));
