@@ -8,8 +8,11 @@ use std::time::Duration;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const RETURN_MEMORY_EVERY: Duration = Duration::from_secs(10);
+/// By default only whole huge pages are returned, and few of them become entirely free.
+const RETURNED_KIB_MIN: std::ffi::c_long = 64;
 
 fn main() -> std::process::ExitCode {
+    mimalloc::option_set(mimalloc::sys::mi_option_arena_purge_min_size, RETURNED_KIB_MIN);
     thread::spawn(return_freed_memory);
     ops::run()
 }
