@@ -60,7 +60,7 @@ fn an_unknown_column_becomes_an_attribute_and_defines_an_audience() {
     );
     browser.choose("Answer", "Basis");
     browser.press("Preview");
-    browser.see("every row would be an opt-out");
+    browser.see("makes every row an opt-out");
     browser.choose("Answer", "State");
     browser.press("Preview");
     browser.press("Import");
