@@ -2,7 +2,8 @@
 //!
 //! A `json` block is the output of the block before it. One marked `json eventually` may take several runs of that block.
 //! Of one marked `json example`, only the fields and their types are compared.
-//! A `text typed` block is typed into the terminal of the page's server.
+//! A `text typed` block is typed into the terminal of the page's server, which runs until the page starts another.
+//! A `yaml` block that begins with `# FILE.yaml` is saved as that file. A `cd` that ends a block holds for those after it.
 
 use crate::harness::node::free_ports;
 use crate::harness::wait::Deadline;
@@ -13,6 +14,7 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use tempfile::TempDir;
 
 /// A command that serves until the page ends.
 pub struct Server(Child);
@@ -26,10 +28,17 @@ impl Drop for Server {
 }
 
 pub fn run_page(page: &str) {
-    let dir = tempfile::tempdir().expect("a directory");
+    run_text(page, &fs::read_to_string(root().join(page)).expect("a page"));
+}
+
+/// Runs a part of a page. It starts in a folder of the directory that is returned.
+pub fn run_text(page: &str, text: &str) -> TempDir {
+    let home = tempfile::tempdir().expect("a directory");
+    let mut dir = home.path().join("start");
+    fs::create_dir(&dir).expect("a folder");
     // The nodes of a demo take consecutive ports.
     let address = format!("127.0.0.1:{}", free_ports(4));
-    let text = fs::read_to_string(root().join(page)).expect("a page").replace("127.0.0.1:8080", &address);
+    let text = text.replace("127.0.0.1:8080", &address);
     let fenced = text.split("\n```").skip(1).step_by(2);
     let blocks = Vec::from_iter(fenced.map(|block| block.split_once('\n').expect("a block with lines")));
     let mut server: Option<Server> = None;
@@ -39,23 +48,28 @@ pub fn run_page(page: &str) {
             let terminal = server.as_mut().and_then(|server| server.0.stdin.as_mut()).expect("a server");
             writeln!(terminal, "{script}").expect("the server reads its input");
         }
+        let file_name = script.lines().next().and_then(|line| line.strip_prefix("# "));
+        if let Some(name) = file_name.filter(|name| *kind == "yaml" && name.ends_with(".yaml")) {
+            fs::write(dir.join(name), script).expect("written");
+        }
         if *kind != "sh" {
             continue;
         }
 
         let script = script
-            .replace("cargo run --release -- demo", "rapport demo --customers 200 --days 1 --offers 100");
+            .replace("cargo run --release -- demo", "rapport demo --customers 200 --days 1 --offers 100")
+            .replace("docs/samples ", &format!("'{}' ", root().join("docs/samples").display()));
         let is_run = |line: &&str| !line.starts_with("cargo install") && !line.starts_with("./tests/run");
         let script = Vec::from_iter(script.lines().filter(is_run)).join("\n");
         if script.starts_with("rapport node --") || script.starts_with("rapport demo ") {
-            server = Some(serve(&binary::path(), dir.path(), &script, &address));
+            drop(server.take());
+            server = Some(serve(&binary::path(), &dir, &script, &address));
             continue;
         }
         let expected = blocks.get(at + 1).filter(|block| block.0.starts_with("json"));
         let deadline = Deadline::after_s(120);
         loop {
-            let output =
-                shell(dir.path(), &script).env("RAPPORT_SERVER", format!("http://{address}")).output();
+            let output = shell(&dir, &script).env("RAPPORT_SERVER", format!("http://{address}")).output();
             let output = output.expect("bash runs");
             let [stdout, stderr] =
                 [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
@@ -72,8 +86,12 @@ pub fn run_page(page: &str) {
             deadline.pause(&seen);
         }
         checked += usize::from(expected.is_some());
+        if let Some(folder) = script.lines().last().and_then(|line| line.strip_prefix("cd ")) {
+            dir.push(folder);
+        }
     }
     assert!(checked > 0, "{page} shows no output to compare");
+    home
 }
 
 /// Blanks texts and numbers, and keeps the first item of each list.
