@@ -6,6 +6,7 @@
 mod shape;
 mod declare;
 mod fields;
+mod small_map;
 mod keys;
 mod profile;
 mod event_sources;
@@ -27,6 +28,7 @@ pub use extras::Extras;
 pub use journeys::Journey;
 pub use read::{read, read_files};
 pub use shape::KeyPath;
+pub use small_map::SmallMap;
 pub use {channels::*, event_sources::*, measurement::*, offers::*, orders::*, policy::*, profile::*};
 
 use crate::text::FilePosition;
@@ -192,6 +194,17 @@ impl Source {
     /// [`Unreadable`] if the bytes are not a playbook that this version can decode.
     pub fn from_canonical(canonical: &[u8]) -> Result<Source, Unreadable> {
         msgpack::from_slice(canonical).map_err(|error| Unreadable::new("canonical playbook", error))
+    }
+
+    /// Holds the offers that a sorted source has too only once in memory. They take its positions.
+    pub fn share_offers_with(&mut self, other: &Source) {
+        for offer in &mut self.offers {
+            if let Ok(index) = other.offers.binary_search_by(|other| other.id.value.cmp(&offer.id.value))
+                && other.offers[index] == *offer
+            {
+                *offer = Arc::clone(&other.offers[index]);
+            }
+        }
     }
 
     /// Copies of sorted sources, without the offers that are the same in all of them.

@@ -248,7 +248,7 @@ fn library_type(name: &str, arguments: &[String]) -> String {
         ("Option", [inner]) => format!("{inner}?"),
         ("Vec" | "VecDeque", [inner]) => format!("[{inner}]"),
         ("BTreeSet" | "HashSet", _) => with_arguments("set", arguments),
-        ("BTreeMap" | "HashMap" | "Map", _) => with_arguments("map", arguments),
+        ("BTreeMap" | "HashMap" | "LiteMap" | "Map", _) => with_arguments("map", arguments),
         ("str" | "String" | "CompactString", _) => "string".to_owned(),
         _ if name.len() == 1 => "generic".to_owned(),
         ("Json" | "Value", _) => "json".to_owned(),

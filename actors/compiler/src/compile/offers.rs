@@ -251,7 +251,7 @@ fn purpose(text: Option<&Text>, label: &str, cx: &mut CompileContext<'_>) -> Nam
 /// Checks every value formula and returns the active KPI's.
 fn value(raw: &RawOffer, kpi: &str, label: &str, cx: &mut CompileContext<'_>) -> Option<Formula> {
     let mut active = None;
-    for (key, text) in &raw.value {
+    for (key, text) in raw.value.iter() {
         let price = raw.price.as_ref().filter(|_| raw.catalogue().is_some());
         let priced =
             price.and_then(|price| replace_name(&text.value, "c.price", &format!("{:?}", price.value)));
@@ -275,7 +275,7 @@ pub fn is_former_plan(raw: &RawOffer) -> bool {
 fn priors(raw: &RawOffer, label: &str, cx: &mut CompileContext<'_>) -> (f64, Box<[(Name, f64)]>) {
     let mut default = PRIOR_DEFAULT;
     let mut by_channel = Vec::new();
-    for (key, number) in &raw.prior {
+    for (key, number) in raw.prior.iter() {
         let Some(probability) = probability(number, format_args!("prior {key} of {label}"), cx) else {
             continue;
         };

@@ -114,3 +114,19 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_stored_version_shares_only_equal_offers() {
+    let compiled = |price: u32| {
+        let text =
+            format!("offers: [{{id: a, value: {{clv: 1}}}}, {{id: b, price: {price}, value: {{clv: 1}}}}]");
+        compile(&[("playbook.yaml".to_owned(), text)], &Dictionary::default()).unwrap()
+    };
+    let [old, new] = [5, 6].map(compiled);
+    let mut stored = Source::from_canonical(&old.canonical).unwrap();
+    stored.share_offers_with(&new.source);
+
+    assert_eq!(stored.offers, old.source.offers);
+    assert!(Arc::ptr_eq(&stored.offers[0], &new.source.offers[0]));
+    assert_eq!(serde_json::json!(stored.offers[0])["prior"], serde_json::json!({}));
+}

@@ -18,7 +18,7 @@
 use super::fields::Fields;
 use super::http_channel::TextMap;
 use super::shape::{Key, Keys, Shape};
-use super::{Located, OrderText, Text};
+use super::{Located, SmallMap, Text};
 use crate::text::{Node, NodeKind};
 use playbook::base::value::Value;
 use std::collections::BTreeMap;
@@ -119,6 +119,14 @@ pub(super) trait FromFields: Sized {
     fn from_fields(fields: &mut Fields<'_>) -> Option<Self>;
 }
 
+impl<T: FromFields> FromFields for Box<T> {
+    const KEYS: &Keys = T::KEYS;
+
+    fn from_fields(fields: &mut Fields<'_>) -> Option<Self> {
+        T::from_fields(fields).map(Box::new)
+    }
+}
+
 /// The type of a key's field.
 pub(super) trait FromKey: Sized {
     /// `None` if the key is absent or invalid.
@@ -145,7 +153,8 @@ from_key! { fields, key;
     Vec<Located<f64>> => Some(fields.number_list(key.name));
     Located<Value> => fields.value(key.name);
     TextMap => Some(fields.inner(key.name)?.into_texts());
-    Box<OrderText> => OrderText::from_key(fields, key).map(Box::new);
+    SmallMap<Text> => BTreeMap::from_key(fields, key).map(SmallMap::from);
+    SmallMap<Located<f64>> => Some(fields.numbers(key.name).into());
     BTreeMap<String, Located<f64>> => Some(fields.numbers(key.name));
     BTreeMap<String, Located<Value>> => Some(fields.values(key.name));
     BTreeMap<String, Vec<Text>> => Some(fields.texts_by_language(key.name));

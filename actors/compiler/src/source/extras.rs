@@ -22,12 +22,12 @@ maps! {
         /// The included volume, in the unit of the `fit` rule.
         volume: Option<Located<f64>> = Number;
         /// The offer is available near this place only.
-        place: Option<Place> = Object(&PLACE);
+        place: Option<Box<Place>> = Object(&PLACE);
         /// When the offer is available. Default: at any hour.
         hours: Vec<OpenHours> = List(&Object(&HOURS));
         /// Limits the offer to a time after something happened.
-        trigger: Option<Trigger> = Object(&TRIGGER);
-        /// What the partner pays for a lead, which is a customer's first acceptance. The offer then steps back.
+        trigger: Option<Box<Trigger>> = Object(&TRIGGER);
+        /// What the partner pays for a lead, which is a customer's first acceptance. The offer is then withheld from them; see `repeat_after`.
         partner_pays: Option<Located<f64>> = Number;
         /// The playbook is not applied when the rules leave fewer customers than this.
         audience_min: Option<Located<i64>> = Int => 0;
@@ -47,7 +47,7 @@ maps! {
         /// The cost of an acceptance, for [figures](../results.md#figures-over-time).
         cost: Option<Located<f64>> as omitted = Number;
         /// Events accept the offer in place of a reply.
-        accepted_by: Option<AcceptedBy> as omitted = Object(&ACCEPTED_BY);
+        accepted_by: Option<Box<AcceptedBy>> as omitted = Object(&ACCEPTED_BY);
         /// Only campaigns that name the offer send it.
         campaign_only: Option<Located<bool>> as omitted = Flag => false;
         /// `false`: buying it is no feature, reason or segment condition. The same holds if its rules read a private tag.

@@ -3,7 +3,7 @@
 use super::declare::{keys, maps};
 use super::extras::{EXTRAS, Extras};
 use super::fields::Fields;
-use super::{Located, Text};
+use super::{Located, SmallMap, Text};
 use playbook::base::value::Value;
 use std::collections::BTreeMap;
 
@@ -33,9 +33,9 @@ maps! {
         /// In the tenant's currency.
         price: Option<Located<f64>> = Number;
         /// The value of an acceptance, by KPI. An offer without a positive value in the active KPI is withheld with `no_value`.
-        value: BTreeMap<String, Text> = Map(&Expression), title("map of formulas");
+        value: SmallMap<Text> = Map(&Expression), title("map of formulas");
         /// Expected acceptance rate before any learning: under `default`, or by channel.
-        prior: BTreeMap<String, Located<f64>> = Map(&Number), title("map of numbers"), keyed_by("channels") => {"default": 0.01};
+        prior: SmallMap<Located<f64>> = Map(&Number), title("map of numbers"), keyed_by("channels") => {"default": 0.01};
         /// Customer tags and purchases that change the propensity: each entry shifts the log-odds.
         affinity: Vec<Affinity> = List(&Object(&AFFINITY));
         /// Percent on top of the priority. At -100 the offer comes last.

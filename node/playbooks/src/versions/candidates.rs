@@ -67,7 +67,15 @@ impl Playbooks {
             return Ok(source);
         }
 
-        let source = self.with_source(id, Arc::new).await?;
+        let compiled = self.editing.compilations.find(|compilation| compilation.result.is_ok());
+        let compiled =
+            compiled.and_then(|compilation| Some(Arc::clone(&compilation.result.as_ref().ok()?.source)));
+        let similar = compiled.or_else(|| Some(self.editing.sources.find(|_| true)?.1));
+        let share = move |mut source: Source| {
+            source.share_offers_with(&similar.unwrap_or_default());
+            Arc::new(source)
+        };
+        let source = self.with_source(id, share).await?;
         self.remember_source(id, &source);
         Ok(source)
     }

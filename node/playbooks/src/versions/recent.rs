@@ -16,7 +16,7 @@ const SIZE_BYTES_MAX: usize = 64 << 20;
 const IDLE_MAX: Duration = Duration::from_mins(15);
 /// As measured on the demo's table.
 const COMPILED_OFFER_BYTES: usize = 1_600;
-const SOURCE_OFFER_BYTES: usize = 4_400;
+const SOURCE_OFFER_BYTES: usize = 3_000;
 
 /// The most recently used come first.
 pub(crate) struct Recent<T>(Mutex<VecDeque<Entry<T>>>);
