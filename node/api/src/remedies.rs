@@ -68,7 +68,7 @@ pub const DATA: Remedies = &[
     ("time_in_future", "Send when it happened, and check the sender's clock."),
     (
         "derived_tag",
-        "Send the events that the tag is derived from. The lifecycle stage can be set but not removed.",
+        "Change the inputs of a formula or a model. For a tag that events derive, send its events. The lifecycle stage can be set but not removed.",
     ),
     ("no_lawful_basis", "Record the consent that the tag requires. Then send the tag again."),
     (
@@ -177,7 +177,7 @@ pub const OPERATION: Remedies = &[
     ),
     (
         "not_approved",
-        "Have somebody else run `rapport playbook approve ID`, then activate it again. What was active before needs no approval. \
+        "Have somebody else run `rapport playbook approve ID`, then activate it again. A rollback needs no approval. \
          For a campaign, submit a draft and have somebody else run `rapport campaign approve ID`.",
     ),
     (
@@ -194,7 +194,7 @@ pub const OPERATION: Remedies = &[
     ),
     (
         "draft_conflict",
-        "Read the draft again. Remove its conflicting items, or cancel its schedule, as `detail` says.",
+        "Read the draft again. Resolve its conflicts, or cancel its schedule, as `detail` says.",
     ),
     ("own_playbook", "Ask somebody else with the right `publish`."),
     ("own_campaign", "Ask somebody with the right `publish` who has not edited or submitted the campaign."),
