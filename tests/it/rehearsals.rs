@@ -145,20 +145,24 @@ fn the_order_and_the_format_of_the_files_change_nothing() {
 }
 
 #[test]
-fn a_folder_source_lends_its_mapping_to_files_without_ids() {
+fn a_folder_source_lends_its_mapping_and_frame_to_files_without_ids() {
     let operator = Operator::new(30);
     let plain = operator.rehearse("");
     let rows = operator.recharges.iter().map(|(at, id, amount)| format!("{id}|{at}|{amount}\n"));
-    operator.write("cdr_1.txt", &String::from_iter(rows));
+    // Its first and last lines look like rows, but are none.
+    let frame = |id: &str| format!("{id}|{}|50\n", time(1, 12));
+    operator.write("cdr_1.txt", &(frame("HDR") + &String::from_iter(rows) + &frame("TRL")));
     let mapping = "{header: false, names: [who, when, amount], customer: who, constants: {type: recharge}, columns: {when: {field: time}, amount: {field: amount}}}";
     operator.write(
         "playbook/sources.yaml",
-        &format!("sources: [{{id: cdr, kind: folder, path: inbox, pattern: 'cdr_*', mapping: {mapping}}}]"),
+        &format!("sources: [{{id: cdr, kind: folder, path: inbox, pattern: 'cdr_*', skip_lines: 1, trailer: 'TRL|*|{{count}}', mapping: {mapping}}}]"),
     );
 
     let output =
         operator.run(&format!("playbook rehearse playbook --from {FIRST_DAY} --json --events cdr_1.txt"));
-    assert_eq!(output.assert_success().json()["programmes"], plain["programmes"]);
+    let report = output.assert_success().json();
+    assert_eq!(report["sample"]["customers"], plain["sample"]["customers"]);
+    assert_eq!(report["programmes"], plain["programmes"]);
 }
 
 #[test]

@@ -174,6 +174,18 @@ impl Text {
         }
         Ok(String::new())
     }
+
+    /// The last line that is not blank, after its number.
+    pub fn last_line(&self) -> io::Result<(u64, String)> {
+        let mut lines = self.lines()?;
+        let mut last = (0, Vec::new());
+        while let Some(line) = lines.next_line()? {
+            if !line.is_blank() {
+                last = (line.number, line.bytes);
+            }
+        }
+        Ok((last.0, String::from_utf8_lossy(&last.1).trim().to_owned()))
+    }
 }
 
 /// Reads a file with a private offset, because handles share one.

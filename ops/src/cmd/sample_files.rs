@@ -19,6 +19,7 @@ use node_tables::mapping::Mapping;
 use node_tables::reject_causes::RejectCauses;
 use node_tables::row::{ReadyRow, Reject, Row};
 use node_tables::source::{NO_ID, folder_mapping};
+use playbook::sources::FolderSource;
 use playbook::{Dictionary, Playbook, Severity};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
@@ -113,8 +114,8 @@ impl EventFiles {
 
         match folder_source(path, kind, playbook).filter(|_| table.mapping.is_none()) {
             // A pattern such as `*.csv` also matches files that are not the source's.
-            Some((mapping, schema)) => match OpenedFile::open(path, &mapping, schema) {
-                Ok(file) => Ok(vec![file]),
+            Some((source, mapping, schema)) => match OpenedFile::open(path, &mapping, schema) {
+                Ok(file) => Ok(vec![file.without_frame(source)?]),
                 Err(failure) => as_import().map_err(|_| failure),
             },
             None => as_import(),
@@ -148,18 +149,23 @@ fn is_match(pattern: &str, path: &Path) -> bool {
 }
 
 /// How the playbook reads this file, if it is of exactly one folder source by its name, or else by that and its folder's.
-fn folder_source(path: &Path, kind: RowKind, playbook: &Playbook) -> Option<(Mapping, TableSchema)> {
+fn folder_source<'a>(
+    path: &Path,
+    kind: RowKind,
+    playbook: &'a Playbook,
+) -> Option<(&'a FolderSource, Mapping, TableSchema)> {
     let matching = playbook.folders.iter().filter_map(|source| {
         let (mapping, schema) = folder_mapping(source, playbook).ok()?;
         let is_source = schema.kind == kind && is_match(source.pattern.rsplit('/').next()?, path);
-        is_source.then_some((Path::new(&*source.path), mapping, schema))
+        is_source.then_some((source, mapping, schema))
     });
     let mut matching = Vec::from_iter(matching);
     if matching.len() > 1 {
-        matching.retain(|(folder, ..)| folder.file_name() == path.parent().and_then(Path::file_name));
+        let folder = path.parent().and_then(Path::file_name);
+        matching.retain(|(source, ..)| Path::new(&*source.path).file_name() == folder);
     }
-    let [(_, mapping, schema)] = <[_; 1]>::try_from(matching).ok()?;
-    Some((mapping, schema))
+    let [only] = <[_; 1]>::try_from(matching).ok()?;
+    Some(only)
 }
 
 fn open_as_import(

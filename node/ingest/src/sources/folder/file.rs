@@ -20,7 +20,7 @@ use bytes::Bytes;
 use node_runtime::blocking::spawn_blocking;
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::may_be_opt_out;
-use node_tables::input::{Input, Resources, Text};
+use node_tables::input::{Input, Resources};
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
 use node_tables::row_file::RowFile;
@@ -288,7 +288,7 @@ fn open_checked_rows(
     let Some((prefix, suffix)) = &source.trailer else { return Ok((rows(u64::MAX)?, None)) };
 
     // Without a trailer, the last line is left out too: it may be cut off.
-    let (number, line) = last_line(&text).map_err(refused)?;
+    let (number, line) = text.last_line().map_err(refused)?;
     let actual = rows(number)?.count().map_err(refused)?;
     let truncation = match parse_trailer_count(&line, prefix, suffix) {
         None => Some(format!("its last line is not a trailer like `{prefix}{{count}}{suffix}`")),
@@ -297,18 +297,6 @@ fn open_checked_rows(
         }
     };
     Ok((rows(number)?, truncation))
-}
-
-/// The last line that is not blank, and its number.
-fn last_line(text: &Text) -> io::Result<(u64, String)> {
-    let mut lines = text.lines()?;
-    let mut last = (0, Vec::new());
-    while let Some(line) = lines.next_line()? {
-        if !line.is_blank() {
-            last = (line.number, line.bytes);
-        }
-    }
-    Ok((last.0, String::from_utf8_lossy(&last.1).trim().to_owned()))
 }
 
 /// The first number in a line that lies between the two patterns.
