@@ -11,8 +11,10 @@ const OFFERS: &str = r#"
 tags:
   - {id: age, type: int}
   - {id: city, type: string, private: true}
+events: [{type: paid, data: {amount: number}}]
 offers:
   - {id: sound, value: {clv: 100}, prior: {default: 0.1}, rules: {eligible: "t.age >= 40"}}
+  - {id: target, value: {clv: 30}, prior: {default: 0.1}, accepted_by: {event: paid, sum: data.amount, at_least: t.age, within: 7d}}
   - {id: nobody, value: {clv: 90}, prior: {default: 0.1}, rules: {eligible: "t.age > 200"}}
   - {id: between, value: {clv: 90}, prior: {default: 0.1}, rules: {eligible: "t.age < 30", suitable: "t.age > 50"}}
   - {id: everybody, value: {clv: 80}, prior: {default: 0.1}, rules: {eligible: "t.age >= 1"}}

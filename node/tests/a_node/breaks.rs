@@ -70,6 +70,17 @@ fn pauses_and_quiet_hours_use_their_audience_and_protect_their_tag() {
 }
 
 #[test]
+fn a_new_formula_and_a_life_cycle_that_moves_nobody_break_nothing() {
+    let operator = Operator::start();
+    operator.send_event("payment");
+    let text = PLAYBOOK.replace("tags: [", "tags: [{id: has_bill, type: bool, formula: has(t.due_on)}, {id: stage, type: enum, values: [good, late]}, ")
+        + "lifecycle: {tag: stage, stages: [good, late], moves: [{from: good, to: late, when: days_since(t.due_on) > 30}]}\n";
+
+    assert_eq!(operator.check(&text), "");
+    operator.stop();
+}
+
+#[test]
 fn a_renamed_stock_is_refused() {
     let operator = Operator::start();
     let text = format!(

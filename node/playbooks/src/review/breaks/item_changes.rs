@@ -92,7 +92,8 @@ impl ItemChanges {
                         let after = tags::visible_number(&afterwards, id, &self.next, now);
                         if before.map(|number| self.next.current_number(number)) != after {
                             change.hides |= before.is_some();
-                            change.revives |= after.is_some();
+                            change.revives |=
+                                after.is_some_and(|number| self.next.computed.get(number).is_none());
                         }
                     }
                 }

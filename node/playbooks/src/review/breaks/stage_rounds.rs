@@ -46,6 +46,10 @@ pub(super) async fn find(
     let first = FirstRound { playbook: Arc::clone(next), round, movers: BTreeMap::new() };
     let (first, share) = sample::fold(core, next, first, |first, customer, _| first.add(customer)).await?;
 
+    if active.life_cycle.is_none() && first.movers.is_empty() && !tag.private {
+        return Ok(None);
+    }
+
     let scale = |count: u64| (count as f64 / share.filter(|share| *share > 0.0).unwrap_or(1.0)).round();
     let movers =
         Vec::from_iter(first.movers.iter().map(|(stage, count)| format!("{} to {stage}", scale(*count))));
