@@ -139,7 +139,7 @@ impl Programme {
 impl Details {
     pub fn budget_table(&self, title_end: &str) -> Option<Table> {
         let row = |budget: &Budget| {
-            let ends_on = budget.ends_on.clone().unwrap_or_else(|| "lasts".to_owned());
+            let ends_on = budget.ends_on.clone().unwrap_or_else(|| "not used up".to_owned());
             let [limit, used] = [budget.limit, budget.used].map(|amount| format_decimal(amount, 0));
             let cells =
                 vec![budget.id.to_string(), budget.from.clone().unwrap_or_default(), limit, used, ends_on];

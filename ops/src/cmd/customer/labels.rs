@@ -51,10 +51,8 @@ pub fn selection_reasons(
     if !reasons.is_empty() {
         return reasons.join("; ");
     }
-    let share = item.propensity;
-    let (count, denominator) =
-        if share >= 0.01 { (share * 100.0, "100") } else { (share * 1_000.0, "1,000") };
-    format!("about {:.0} of {denominator} customers take it", count.max(1.0))
+    // It may be only the prior, so the text claims nothing about other customers.
+    format!("no personal reason; estimated chance {:.1} %", item.propensity * 100.0)
 }
 
 /// The reason that withheld the most offers, as a suffix such as `: no consent`. Empty if none was withheld.
