@@ -312,7 +312,7 @@ fn export_hides_private_tags_by_role_and_leaves_no_partial_file() {
 
     let only_city = |token: &str| {
         let authorization = format!("Bearer {}", token.trim());
-        let path = "/v1/export/customers?tags=city,unknown";
+        let path = "/v1/export/customers?tags=unknown,%20city";
         node.client().send("GET", path, &[("authorization", &authorization)], b"").ok()["customers"][0]["tags"].clone()
     };
     assert_eq!([only_city(&admin), only_city(&reader)], [json!({"city": "Köln, Süd"}), json!({})]);

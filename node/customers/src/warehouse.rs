@@ -26,7 +26,7 @@ pub async fn export_customers(
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
     let mask = TagMask::from_request(&request, &core);
     let is_wanted =
-        |tag: &&Tag| query.tags.as_ref().is_none_or(|ids| ids.split(',').any(|id| *id == *tag.id));
+        |tag: &&Tag| query.tags.as_ref().is_none_or(|ids| ids.split(',').any(|id| *id.trim() == *tag.id));
     let (hidden, visible): (Vec<&Tag>, Vec<&Tag>) =
         playbook.tags.values().filter(is_wanted).partition(|tag| mask.hides(tag));
     let hidden_tags = hidden.iter().map(|tag| tag.id.clone()).collect();
