@@ -305,7 +305,8 @@ impl History<'_> {
                 Ok(false) if stopwatch.elapsed() > self.timeout() => {
                     break format!("{subject} did not finish");
                 }
-                Ok(false) => thread::sleep(POLL_INTERVAL),
+                // Asking costs the node too: a list of campaigns checks each against the playbook.
+                Ok(false) => thread::sleep(POLL_INTERVAL.max(stopwatch.elapsed() / 10)),
                 Err(error) => break format!("could not wait for {subject}: {error}"),
             }
             self.interrupt.check()?;
