@@ -5,7 +5,7 @@
 //! After every day the [`audit`] compares the books with each place that shows a figure.
 //!
 //! A seed fixes the actions, but not the order in which nodes work, so no check depends on who gets the last unit of a stock.
-//! To add a feature, add its action to [`ACTIONS`], its effect to the books, and its figures to the audit.
+//! To add a feature, add its action to [`ACTIONS`] or [`WEEKLY_ACTIONS`], its effect to the books, and its figures to the audit.
 
 mod world;
 mod site;
@@ -22,6 +22,10 @@ mod operations;
 mod protocols;
 mod purchases;
 mod holdings;
+mod returns;
+mod plans;
+mod top_ups;
+mod rewards;
 mod nightly;
 mod audit;
 mod learner;
@@ -43,6 +47,7 @@ const ACTIONS: &[Action] = &[
     campaigns::launch_into_outage,
     campaigns::launch_to_changed_list,
     campaigns::launch_and_replace_list_overnight,
+    campaigns::launch_and_pause_overnight,
     campaigns::pause,
     campaigns::cancel,
     campaigns::reuse_name,
@@ -94,6 +99,17 @@ const ACTIONS: &[Action] = &[
     customers::merge,
     customers::request_erasure,
     customers::erase,
+];
+
+/// One for each day of the week, after the action of the afternoon.
+const WEEKLY_ACTIONS: [Action; 7] = [
+    rewards::promise_bonuses,
+    returns::sell_and_take_back,
+    top_ups::delay_files,
+    rewards::promise_bonuses,
+    plans::change_plans,
+    top_ups::repeat_old_file,
+    rewards::promise_bonuses,
 ];
 
 /// The hours (UTC) at which the clock stops. Only the last is in the tenant's quiet hours, in summer and in winter.
@@ -182,6 +198,7 @@ fn simulate(parameters: &Parameters) -> Vec<String> {
     marketers::publish_first(&mut world, parameters);
     customers::register(&mut world, CUSTOMERS);
     operations::replace_list(&mut world);
+    top_ups::begin(&mut world);
     let mut remaining = Vec::new();
     let mut audit = audit::Audit::default();
     let mut found = Vec::<String>::new();
@@ -229,6 +246,9 @@ fn play_day(world: &mut World, day: u64, remaining: &mut Vec<Action>) {
         }
         let action = remaining.swap_remove(world.rng.below(remaining.len() as u64) as usize);
         world.perform(action);
+        if hour == HOURS[1] {
+            world.perform(WEEKLY_ACTIONS[day as usize % WEEKLY_ACTIONS.len()]);
+        }
     }
     nightly::export(world);
 }

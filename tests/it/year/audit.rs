@@ -5,7 +5,7 @@ use super::campaigns::{DRAIN_HOURS, Run};
 use super::predictions::Verdict;
 use super::site::{cents, count, items, number, text};
 use super::world::{DAY, World, date};
-use super::{charging, control_groups, customers};
+use super::{charging, control_groups, customers, returns, rewards, top_ups};
 use playbook::base::day::Day;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -166,6 +166,9 @@ pub fn summarise(world: &World, days: u64) {
     let verdicts = world.predictions.verdicts();
     let orders = charging::results(world);
     println!("{verdicts:?}\nsales, credits and declined orders: {orders:?}");
+    let bonuses = rewards::results(world);
+    let lapses = top_ups::count_lapses(world);
+    println!("bonuses earned, missed and withheld: {bonuses:?}\n{lapses} lapses");
     if days < 60 {
         return;
     }
@@ -188,6 +191,9 @@ pub fn summarise(world: &World, days: u64) {
     );
     found.require(reasons.contains_key("not sent: not_in_audience"), "nobody left an audience overnight");
     found.require(!orders.contains(&0), "orders lack a kind of result");
+    found.require(!bonuses.contains(&0), "bonuses lack a kind of result");
+    found.require(lapses > 0, "nobody lapsed");
+    found.require(world.books.invoices.refunded_lines > 0, "nothing was returned");
     found.require(figures_of(&by_offer, charging::CONFIRMATION).sent > 0, "no sale was confirmed");
     found.require(!world.books.reported_sales.is_empty(), "the feed reported no sale");
     let predicted = verdicts.get(&Verdict::MustSend).copied().unwrap_or(0);
@@ -207,11 +213,17 @@ fn check_totals(world: &World, by_origin: &Sums) {
         );
         let purchases = count(&kpis["total"]["outcomes"]["purchase"]["events"]);
         world.discrepancies.compare("purchases", &purchases, &world.books.purchases);
-        let imported = count(&kpis["total"]["outcomes"]["imported"]["events"]) as usize;
-        world.discrepancies.compare("imported purchases", &imported, &world.books.reported_sales.len());
+        let imported = count(&kpis["total"]["outcomes"]["imported"]["events"]);
+        let lines = world.books.reported_sales.len() as u64 + world.books.invoices.lines;
+        world.discrepancies.compare("imported purchases", &imported, &lines);
         kpis
     };
-    charging::check_ledger(world, &check("origin", by_origin));
+    let kpis = check("origin", by_origin);
+    let outcomes = &kpis["total"]["outcomes"];
+    charging::check_ledger(world, &kpis);
+    rewards::check_reserved(world, &kpis["total"]["reserved"]);
+    returns::check_totals(world, outcomes);
+    top_ups::check_flows(world, count(&outcomes["lapsed"]["events"]));
     if (world.hour / DAY).is_multiple_of(7) {
         check("channel", &world.books.figures_by(|source| source.channel));
     }

@@ -3,6 +3,9 @@
 use super::QUIET_HOUR;
 use super::charging::Order;
 use super::control_groups::Programme;
+use super::returns::Invoices;
+use super::rewards::Rewards;
+use super::top_ups::TopUps;
 use super::world::{DAY, month};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,8 +46,11 @@ pub struct Books {
     pub modems: Vec<(usize, String)>,
     /// The distinct rows of the feed of ownership: the customer, and the product with its date.
     pub reported_sales: Vec<(usize, String)>,
+    pub invoices: Invoices,
+    pub top_ups: TopUps,
+    pub rewards: Rewards,
     pub households_with_router: BTreeSet<usize>,
-    /// Addresses that replied STOP or unsubscribed, that bounced, and that are in the do-not-disturb register.
+    /// Addresses that replied STOP, unsubscribed or belonged to an erased objector, that bounced, and that are in the do-not-disturb register.
     pub stopped: BTreeSet<String>,
     pub bounced: BTreeSet<String>,
     pub register: BTreeSet<String>,
@@ -59,6 +65,10 @@ pub struct Person {
     pub household: usize,
     pub phone: Option<String>,
     pub is_on_list: bool,
+    /// Tops up, and is never merged.
+    pub is_prepaid: bool,
+    /// The position of their plan among [`PLANS`](super::plans::PLANS).
+    pub plan: Option<usize>,
     /// The channels for which a STOP or an unsubscribe may have withdrawn this customer's consent.
     pub doubtful_consents: BTreeSet<&'static str>,
     /// The hour at which a rejection stops barring marketing.
@@ -272,7 +282,7 @@ impl Books {
                     person.has_opted_out_of_sms && SMS_CHANNELS.contains(&new.channel.as_str()),
                 ),
                 ("a rejection", new.hour < person.suppressed_until),
-                ("a STOP or an unsubscribe", self.stopped.contains(&new.to)),
+                ("an objection of the address", self.stopped.contains(&new.to)),
                 ("the register", self.register.contains(&new.to)),
                 (CONTROL_GROUP, self.programme.holds_out(new.person)),
                 ("the weekly cap", new.channel != "app" && this_week.count() >= WEEKLY_CAP),

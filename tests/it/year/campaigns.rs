@@ -25,6 +25,7 @@ pub struct Run {
     pub request: Json,
     pub ends_at: u64,
     is_cancelled: bool,
+    pub is_paused: bool,
     /// Whether it will evaluate nobody else.
     is_over: bool,
     evaluated: u64,
@@ -72,6 +73,7 @@ impl Run {
         let cost = (parts * new.part_cents()) as f64 / 100.0;
         let rules = [
             ("a cancellation", self.is_cancelled),
+            ("a pause of the run", self.is_paused),
             ("the campaign's control group", self.holds_out(new.person)),
             (
                 "one message per member and round",
@@ -177,20 +179,35 @@ pub fn launch_and_replace_list_overnight(world: &mut World) {
     });
 }
 
+/// The run has completed, but quiet hours have deferred its messages, which must wait beyond the morning.
+pub fn launch_and_pause_overnight(world: &mut World) {
+    world.after(QUIET_HOUR - world.hour % DAY, |world| {
+        if let Some(index) = launch(world, &OFFERS, 2, json!({})) {
+            pause_for(world, index, DAY / 2);
+        }
+    });
+}
+
 /// Pauses a recurring run for two days.
 pub fn pause(world: &mut World) {
     let is_lasting = |run: &Run| run.request["every"].is_string() && run.ends_at > world.hour + 3 * DAY;
     let Some(index) = world.runs.iter().position(is_lasting) else { return };
+    pause_for(world, index, 2 * DAY);
+}
+
+fn pause_for(world: &mut World, index: usize, hours: u64) {
     let change = move |world: &mut World, verb: &str| {
         let run = &world.runs[index];
-        if !run.is_over {
+        if !run.is_cancelled {
             world.log(format_args!("{verb} {}", run.name));
             world.site.post(&run.path(&format!("/{verb}")), &json!({}));
+            world.runs[index].is_paused = verb == "pause";
+            world.site.catch_up();
             finish_rounds(world);
         }
     };
     change(world, "pause");
-    world.after(2 * DAY, move |world| change(world, "resume"));
+    world.after(hours, move |world| change(world, "resume"));
 }
 
 pub fn cancel(world: &mut World) {

@@ -2,6 +2,7 @@
 
 use super::books::{ACCEPTANCE_CENTS, Books, Message, Source};
 use super::customers::{self, choose};
+use super::rewards::BONUS;
 use super::site::{cents, count, items, text};
 use super::world::{DAY, World, date, month};
 use super::{gateway, holdings, marketers, operations, predictions};
@@ -37,7 +38,7 @@ pub struct Order {
     person: usize,
     /// The offer of a sale, or the call of a credit.
     reference: String,
-    /// As presented. A credit has none.
+    /// As presented; for a bonus, its reward. A credit has none.
     price_cents: Option<i64>,
     /// The time of the acceptance or the call.
     caused_at: u64,
@@ -81,6 +82,7 @@ impl Order {
     pub fn cents(&self) -> i64 {
         match self.price_cents {
             Some(_) if self.is_failed() => -ACCEPTANCE_CENTS,
+            Some(reward) if self.reference == BONUS => reward,
             Some(_) => SALE_CENTS,
             None if self.is_failed() || self.is_optional => 0,
             None => CREDIT_CENTS,
@@ -309,7 +311,7 @@ fn report(world: &mut World, index: usize, result: State) {
         world.site.post(&path, &json!({"state": state}));
         update(world, index, |order| order.state = result);
 
-        if result == State::Done && earlier != State::Done && price_cents.is_some() {
+        if result == State::Done && earlier != State::Done && price_cents.is_some() && reference != BONUS {
             let survivor = world.books.survivor(person);
             let confirmation =
                 Message::new(survivor, CONFIRMATION_ORIGIN, "shortcode", CONFIRMATION, world.hour);

@@ -26,7 +26,8 @@ pub fn register(world: &mut World, how_many: usize) {
         let line = if household.is_multiple_of(3) { household * 2 } else { number };
         let phone = world.rng.percent(93).then(|| phone_number(line));
         let cohort = world.rng.below(COHORTS);
-        world.books.people.push(Person { cohort, household, phone, ..Person::default() });
+        let is_prepaid = number % 3 == 1;
+        world.books.people.push(Person { cohort, household, phone, is_prepaid, ..Person::default() });
         world.site.client().grant(&format!("c{number}"));
         set_tags(world, number);
         world.books.programme.enrol(number);
@@ -286,9 +287,11 @@ pub fn merge_across_list(world: &mut World) {
 /// Only the duplicate may be in the journey, since two instances would become one.
 fn merge_matching(world: &mut World, is_duplicate: fn(&Person) -> bool, is_survivor: fn(&Person) -> bool) {
     let now = world.hour;
-    let duplicate = choose(world, "are duplicates", 1, is_duplicate)[0];
-    let survivor =
-        choose(world, "absorb them", 1, |person| is_survivor(person) && person.in_journey_until <= now)[0];
+    let duplicate =
+        choose(world, "are duplicates", 1, |person| is_duplicate(person) && !person.is_prepaid)[0];
+    let survivor = choose(world, "absorb them", 1, |person| {
+        is_survivor(person) && !person.is_prepaid && person.in_journey_until <= now
+    })[0];
     if duplicate == survivor {
         return;
     }
@@ -357,10 +360,15 @@ pub fn send_event_at(world: &World, number: usize, kind: &str, id: &str, data: &
     world.discrepancies.require(count(&answer["accepted"]) == 1, format_args!("{event}: {answer}"));
 }
 
+/// An objection outlives its customer, and also covers whoever shares their phone.
 fn erase_customer(world: &mut World, number: usize) {
     let survivor = world.books.survivor(number);
     if !std::mem::replace(&mut world.books.people[survivor].is_erased, true) {
         world.site.call("DELETE", &path(number, ""), &Json::Null);
+        let person = &world.books.people[survivor];
+        if person.has_opted_out || person.has_opted_out_of_sms {
+            world.books.stopped.extend(person.phone.clone());
+        }
     }
 }
 
@@ -383,7 +391,7 @@ fn acceptance_counts(world: &World, message: &Message, at: u64) -> Option<bool> 
     }
 }
 
-fn book_acceptance(world: &mut World, person: usize, source: Source, price_cents: i64, at: u64) {
+pub fn book_acceptance(world: &mut World, person: usize, source: Source, price_cents: i64, at: u64) {
     let books = &mut world.books;
     books.people[person].acceptances.push((source.offer.clone(), at));
     books.credit(person, at, -ACCEPTANCE_CENTS);

@@ -9,6 +9,7 @@ pub enum Fault {
     LateAcceptancesDropped,
     TripledControlGroup,
     AnotherCustomersNumber,
+    LapseADayLate,
 }
 
 impl Fault {
@@ -20,6 +21,7 @@ impl Fault {
             Fault::LateAcceptancesDropped => "acceptance applied",
             Fault::TripledControlGroup => "the share of the universal control group",
             Fault::AnotherCustomersNumber => "another customer's address",
+            Fault::LapseADayLate => "the stock of dormant subscribers",
         }
     }
 
@@ -34,6 +36,7 @@ impl Fault {
             Fault::AnotherCustomersNumber => {
                 ("to: t.phone, sms: true, cost", "to: t.neighbour, sms: true, cost")
             }
+            Fault::LapseADayLate => ("t.silent_days >= 6", "t.silent_days >= 7"),
         };
         assert!(playbook.contains(correct), "the playbook has no {correct}");
         playbook.replace(correct, faulty)
@@ -81,4 +84,11 @@ fn a_control_group_of_three_times_its_share_is_detected() {
 fn another_customers_number_is_detected() {
     tests::needs!("npm", "pip3");
     assert_detected(Fault::AnotherCustomersNumber);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_lapse_that_is_a_day_late_is_detected() {
+    tests::needs!("npm", "pip3");
+    assert_detected(Fault::LapseADayLate);
 }

@@ -2,10 +2,9 @@
 
 use super::books::ACCEPTANCE_CENTS;
 use super::customers::COHORTS;
-use super::holdings;
 use super::site::{count, items, number, text};
 use super::world::{DAY, World};
-use super::{Parameters, campaigns};
+use super::{Parameters, campaigns, holdings, plans, rewards};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -54,7 +53,7 @@ impl Catalogue {
 }
 
 pub fn publish_first(world: &mut World, parameters: &Parameters) {
-    let offers = vec![
+    let mut offers = vec![
         with(offer("data", 1), "channels", json!(["brand", "promo", "email", "app"])),
         with(offer("roaming", 3), "order", json!("sale")),
         with(with(offer("pass", 1), "order", json!("sale")), "channels", json!(["app"])),
@@ -67,12 +66,16 @@ pub fn publish_first(world: &mut World, parameters: &Parameters) {
         offer("sample", 1),
         with(without(offer("gift", 2), "answer_within"), "journey_only", json!(true)),
         archived(offer("expired", 1)),
+        with_all(without(offer(rewards::BONUS, 1), "answer_within"), rewards::offer()),
         json!({"id": "notice", "kind": "service", "purpose": "regulatory", "value": {"clv": 1}, "channels": ["shortcode"],
                "content": {"default": content("Prices rise", 1)}}),
         json!({"id": "bill", "kind": "service", "purpose": "service", "value": {"clv": 1}, "channels": ["shortcode", "smsc", "relay", "email"],
                "content": {"default": content("Your bill", 2), "email": {"text": "The bill of {{ t.household }}"},
                            "relay": {"subject": "Your bill", "text": "It is ready."}}}),
     ];
+    offers.extend(
+        plans::PLANS.iter().zip(0..).map(|(id, position)| with_all(offer(id, 1), plans::offer(position))),
+    );
     let sections = [
         ("offers", offers),
         ("audiences", vec![json!({"id": "vip", "list": true}), audience(0)]),
@@ -259,6 +262,11 @@ fn replacement(section: &str, item: &Json) -> Json {
 fn with(mut item: Json, field: &str, value: Json) -> Json {
     item[field] = value;
     item
+}
+
+fn with_all(item: Json, fields: Json) -> Json {
+    let Json::Object(fields) = fields else { panic!("{fields} is no object") };
+    fields.into_iter().fold(item, |item, (field, value)| with(item, &field, value))
 }
 
 fn without(mut item: Json, field: &str) -> Json {

@@ -11,7 +11,22 @@ tags:
   - {id: signed_at, type: time}
   - {id: email, type: string}
   - {id: billing_email, type: string}
+  - {id: plan, type: string, owns: true}
+  - {id: topped_up_at, type: time}
+  - {id: topped_up_7d, type: number, since: 2031-03-10}
+  - {id: silent_days, type: number, formula: "days_since(t.topped_up_at)"}
+  - {id: stage, type: enum, values: [active, dormant]}
+lifecycle:
+  tag: stage
+  stages: [active, dormant]
+  daily: "08:00"
+  moves:
+    - {from: active, to: dormant, when: "t.silent_days >= 6"}
+    - {from: dormant, to: active, when: "t.silent_days < 6"}
 events:
+  - type: topped_up
+    data: {amount: number}
+    updates: [{tag: topped_up_at, max: event.time}, {tag: topped_up_7d, sum: data.amount, days: 7}]
   - {type: renewed}
   - {type: bought, data: {amount: number}}
   - {type: call_dropped, data: {call: string}}
@@ -19,7 +34,9 @@ events:
   - {type: paid, data: {bill: string}}
 outcomes:
   - {id: purchase, on: bought, amount: data.amount, worth: data.amount}
-  - {id: imported, from: purchases}
+  - {id: imported, from: purchases, amount: data.amount}
+  - {id: refund, from: refunds, amount: data.amount}
+  - {id: lapsed, on_stage: dormant, better: less}
 sources:
   - {id: shop, kind: folder, path: /nonexistent/shop, unknown_subjects: reject, mapping: {constants: {type: bought}}}
 channels:
@@ -27,6 +44,8 @@ channels:
   desk: {kind: inbound}
   shop: {kind: inbound}
   kiosk: {kind: inbound}
+  store: {kind: inbound}
+  ussd: {kind: inbound}
   # No SMS channel has the word "sms" in its name. Marketing leaves by the first two, and replies arrive at the others.
   brand: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}
   promo: {kind: webhook, url: "https://gateway.invalid/send", to: t.phone, sms: true, cost: 0.04, timeout: 60s, retry_first: 5m}

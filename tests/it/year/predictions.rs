@@ -153,7 +153,7 @@ fn predict(world: &World, trigger: &Trigger) -> Verdict {
         || (due.offer == "gift" && books.paused_channels.contains("email"))
         || (due.offer == "router" && books.households_with_router.contains(&person.household))
         || (due.offer == "sample" && may_be_sold_out(world))
-        || run.is_some_and(|run| run.may_have_stopped(world.hour))
+        || run.is_some_and(|run| run.is_paused || run.may_have_stopped(world.hour))
         || (due.is_marketing && person.doubtful_consents.contains(due.channel.as_str()))
         || (due.is_marketing && may_be_capped(world, trigger));
     if is_uncertain { Verdict::Either } else { Verdict::MustSend }

@@ -13,6 +13,12 @@ orders:
     limit: {count: 2, window: {calendar: day}}
     budget: {amount: 16.5, window: {calendar: month}}
     data: {reference: data.call}
+  - id: reward
+    to: charging
+    report_within: 2d
+    cost: c.reward
+    budget: {amount: 25, window: {calendar: month}}
+    data: {reference: c.offer, price: c.reward}
 journeys:
   - id: dropped-call
     entry: {on: call_dropped, within: 3d, reentry: per key, key: data.call}
