@@ -1,9 +1,10 @@
-//! A week of an operator with all recipes and a learned catalogue, on three nodes. Who must get what follows from the customers' numbers.
+//! A week of an operator with all recipes, a learned catalogue and a life cycle, on three nodes. Who must get what follows from the customers' numbers.
 //!
 //! The week is played at each size in `RAPPORT_SIZE_CUSTOMERS`. A step whose CPU time grows much faster than the customers is a fault.
 
 mod deployment;
 mod week;
+mod recharges;
 
 use rustix::time::{ClockId, clock_gettime};
 use week::{STEPS, Week};

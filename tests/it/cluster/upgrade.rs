@@ -5,6 +5,7 @@
 
 mod catalogue;
 mod features;
+mod behaviours;
 mod replays;
 mod mixed_cluster;
 mod opt_outs;
@@ -306,6 +307,7 @@ impl Drill {
         }
         features::assert_refused_by_old_node(self.fleet.node(0).client(), new.version);
         features::assert_refused_by_new_node(self.fleet.node(1).client(), new.version);
+        behaviours::assert_absent(&self.fleet, 1, new.version);
         // Old nodes follow a playbook that a new one has stored.
         features::publish_file(self.fleet.node(1).client(), "added.yaml", "tags: [{id: added, type: int}]")
             .ok();
@@ -379,6 +381,7 @@ impl Drill {
 
     fn use_new_features(&self) {
         features::assert_accepted(self.fleet.node(0).client(), self.new.version);
+        behaviours::assert_present(&self.fleet, self.new.version);
         wait_for_playbook(&self.fleet);
         self.crowd.wait_for_responses(50);
     }

@@ -1,10 +1,11 @@
 //! Three nodes on one embedded store, with their messages and their journal outside the directory that is backed up.
 
-use crate::harness::{Client, command};
+use crate::harness::{Client, command, rapport};
 use node::NodeOptions;
 use node::harness::{Site, TestCluster, test_options};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Seek, SeekFrom};
 use std::path::Path;
@@ -17,6 +18,11 @@ use tests::harness::wait::Deadline;
 
 pub const PRODUCTS: usize = 2_000;
 const PATIENCE: Duration = Duration::from_secs(1_200);
+const PREPAID: &str = include_str!("prepaid.yaml");
+const WIN_BACK: &str = "journeys:
+  - id: lapsed
+    entry: {when: \"t.stage == 'dormant'\"}
+    steps: [{id: ask, message: {channel: sms, purpose: marketing, content: {text: Come back}}, then: end}]";
 const JOURNAL_KEY: &str = "a key that is in no store";
 
 pub struct Deployment {
@@ -50,7 +56,7 @@ impl Deployment {
         Client::new(&format!("http://{}", self.cluster.nodes[0].address()))
     }
 
-    /// Activates all recipes, without a control group, and the catalogue from this product on.
+    /// Activates all recipes without a control group, the life cycle with any trees, and the catalogue from this product on.
     pub fn publish(&self, first_product: usize) {
         let outside = self.outside.path().display();
         let mut files = Vec::new();
@@ -65,6 +71,11 @@ impl Deployment {
                     .replace("holdouts:\n  - {id: universal, share: 0.05, salt: recipes}", "");
                 files.push(json!({"name": name, "text": text}));
             }
+        }
+
+        files.push(json!({"name": "prepaid.yaml", "text": format!("{PREPAID}{WIN_BACK}")}));
+        if let Ok(trees) = fs::read_to_string(self.outside.path().join("prepaid/model-lapse_risk.yaml")) {
+            files.push(json!({"name": "trees.yaml", "text": trees}));
         }
 
         let offers = Vec::from_iter((first_product..first_product + PRODUCTS).map(|number| {
@@ -98,6 +109,30 @@ impl Deployment {
         command.args(args).args(["--server", self.client().server()]).env("RAPPORT_JOURNAL_KEY", JOURNAL_KEY);
         let output = command.output().unwrap();
         assert!(output.status.success(), "{args:?}: {output:?}");
+    }
+
+    /// Learns the prediction from a file of recharges, without the nodes.
+    pub fn learn_prediction(&self, recharges: &str) {
+        fs::create_dir(self.outside.path().join("prepaid")).unwrap();
+        let rest = "tenant: {zone: Europe/Berlin}\noffers: [{id: tips, value: {clv: 1}}]";
+        self.write_file("prepaid/all.yaml", &format!("{PREPAID}{rest}"));
+        let playbook = self.outside.path().join("prepaid");
+        rapport(&["learning", "predict", playbook.to_str().unwrap(), "--events", recharges]).assert_success();
+    }
+
+    /// These tags of all customers, by id.
+    pub fn export_tags(&self, tags: &str) -> BTreeMap<String, Json> {
+        let client = self.client();
+        let mut all = BTreeMap::new();
+        let mut cursor = String::new();
+        loop {
+            let mut page = client.get(&format!("/v1/export/customers?limit=1000&tags={tags}{cursor}")).ok();
+            for customer in page["customers"].as_array_mut().unwrap() {
+                all.insert(customer["customer"].as_str().unwrap().to_owned(), customer["tags"].take());
+            }
+            let Some(next) = page["next_cursor"].as_str() else { return all };
+            cursor = format!("&cursor={next}");
+        }
     }
 
     pub fn advance_to(&self, time: &str) {
@@ -138,6 +173,13 @@ impl Deployment {
 
     pub fn read_file(&self, name: &str) -> String {
         fs::read_to_string(self.outside.path().join(name)).unwrap()
+    }
+
+    /// Returns its path.
+    pub fn write_file(&self, name: &str, text: &str) -> String {
+        let path = self.outside.path().join(name);
+        fs::write(&path, text).unwrap();
+        path.display().to_string()
     }
 
     pub fn kill_and_restart(&mut self, number: usize) {

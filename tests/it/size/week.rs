@@ -1,14 +1,15 @@
 //! The steps of the week from Monday, 27 January 2031, and the messages that each must cause.
 
 use super::deployment::Deployment;
-use crate::harness::Client;
+use super::recharges;
+use crate::harness::{Client, command, wait_until};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 type Step = (&'static str, fn(&mut Week));
 
-pub const STEPS: [Step; 14] = [
+pub const STEPS: [Step; 17] = [
     ("first import", Week::load_customers),
     ("purchases and training", Week::learn),
     ("nightly import", Week::import_contracts),
@@ -22,7 +23,10 @@ pub const STEPS: [Step; 14] = [
     ("restore", Week::restore),
     ("campaign to a list", Week::run_second_campaign),
     ("end of the month", Week::end_month),
+    ("history of recharges", Week::import_recharges),
     ("timers of the journeys", Week::follow_up),
+    ("round of the life cycle", Week::notice_lapses),
+    ("prediction", Week::predict_lapses),
 ];
 
 /// The beginnings of the recipes' texts.
@@ -33,6 +37,12 @@ const SECOND_REMINDER: &str = "We have not received";
 const DATA_OFFER: &str = "This week for you: 10 GB";
 const MINUTES_OFFER: &str = "This week for you: 300 minutes";
 const DATA_WARNING: &str = "You have used 80%";
+const WIN_BACK: &str = "Come back";
+
+/// The history ends before 1 February, and the last file before 3 February.
+const HISTORY_DAYS: usize = 31;
+const ALL_DAYS: usize = 33;
+const REFRESHED_FIRST_PRODUCT: usize = 200;
 
 /// Customers of one taste buy from the same ten products.
 const TASTES: usize = 20;
@@ -181,7 +191,7 @@ impl Week {
 
     /// A tenth of the products end, as many are new, and all change their price.
     fn refresh_catalogue(&mut self) {
-        self.nodes.publish(200);
+        self.nodes.publish(REFRESHED_FIRST_PRODUCT);
         self.nodes.finish_work();
 
         let client = self.nodes.client();
@@ -197,7 +207,8 @@ impl Week {
 
             let is_to_taste = |product: &usize| product / 10 == 50 + number % TASTES;
             assert!(
-                products.iter().all(|product| *product >= 200) && products.iter().any(is_to_taste),
+                products.iter().all(|product| *product >= REFRESHED_FIRST_PRODUCT)
+                    && products.iter().any(is_to_taste),
                 "c{number}: {products:?}"
             );
         }
@@ -264,11 +275,98 @@ impl Week {
         self.expect(DATA_WARNING, |number| number % 10 == 9);
     }
 
+    /// The command is killed once it has applied something, and repeated.
+    fn import_recharges(&mut self) {
+        let files = [0..15, 15..HISTORY_DAYS].map(|days| self.write_recharges(&days));
+        let args = ["import", "events", &files[0], &files[1], "--history"];
+        let client = self.nodes.client();
+
+        let mut interrupted = command().args(args).args(["--server", client.server()]).spawn().unwrap();
+        wait_until("the import has begun", || {
+            let mut witnesses = self.select(|number| !is_postpaid(number)).take(20);
+            witnesses.any(|number| client.value(&id(number), "recharged_total").is_number())
+        });
+        interrupted.kill().unwrap();
+        interrupted.wait().unwrap();
+        self.nodes.run_command(&args);
+
+        self.check_prepaid("recharged_total,recharges_7d", |number, tags| {
+            let shown =
+                ["recharged_total", "recharges_7d"].map(|tag| tags[tag].as_f64().map(|value| value as usize));
+            shown
+                == [recharges::total(number, HISTORY_DAYS), recharges::count_in_week(number, HISTORY_DAYS)]
+                    .map(Some)
+        });
+    }
+
+    /// The round of this morning misses a file, and makes no win-back of those whom the history shows to be dormant.
     fn follow_up(&mut self) {
         self.pass_daily_round("2031-02-02");
         self.nodes.advance_to("2031-02-02T12:00:00Z");
         self.expect(SECOND_REMINDER, never_pays);
         self.expect_marketing(RENEWAL, has_ending_contract);
+    }
+
+    fn notice_lapses(&mut self) {
+        self.check_stages(HISTORY_DAYS);
+        self.nodes.advance_to("2031-02-03T01:00:00Z");
+        self.nodes.run_command(&["import", "events", &self.write_recharges(&(HISTORY_DAYS..ALL_DAYS))]);
+        self.pass_daily_round("2031-02-03");
+        self.nodes.finish_work();
+        let dormant = self.check_stages(ALL_DAYS);
+
+        let lapses = |number| {
+            !is_postpaid(number)
+                && recharges::is_dormant(number, ALL_DAYS)
+                && !recharges::is_dormant(number, HISTORY_DAYS)
+        };
+        let report = self.nodes.client().get("/v1/stages").ok();
+        let flow = json!({"from": "active", "to": "dormant", "moves": self.select(lapses).count()});
+        let stock = json!([self.select(|_| true).count() - dormant, dormant]);
+        assert_eq!(
+            (&report["flows"], &report["months"][1]["customers"]),
+            (&json!([flow]), &stock),
+            "{report}"
+        );
+        self.expect_marketing(WIN_BACK, lapses);
+    }
+
+    /// Whoever has visibly stopped is certain to lapse, and few of those who recharged yesterday do.
+    fn predict_lapses(&mut self) {
+        self.nodes.learn_prediction(&self.write_recharges(&(0..ALL_DAYS)));
+        self.nodes.publish(REFRESHED_FIRST_PRODUCT);
+
+        self.check_prepaid("lapse_risk", |number, tags| {
+            let risk = tags["lapse_risk"].as_f64();
+            if recharges::is_dormant(number, ALL_DAYS) || !has_consented(number) {
+                risk.is_none()
+            } else if recharges::has_visibly_stopped(number, ALL_DAYS) {
+                risk > Some(0.8)
+            } else {
+                risk.is_some_and(|risk| risk < 0.2 || recharges::is_silent_for(1, number, ALL_DAYS))
+            }
+        });
+    }
+
+    /// Returns the number of those who are dormant at the start of this day.
+    fn check_stages(&self, day: usize) -> usize {
+        self.check_prepaid("stage", |number, tags| {
+            (tags["stage"] == "dormant") == recharges::is_dormant(number, day)
+        });
+        self.select(|number| !is_postpaid(number) && recharges::is_dormant(number, day)).count()
+    }
+
+    fn check_prepaid(&self, tags: &str, is_right: impl Fn(usize, &Json) -> bool) {
+        let exported = self.nodes.export_tags(tags);
+        let prepaid =
+            self.select(|number| !is_postpaid(number)).map(|number| (number, &exported[&id(number)]));
+        let wrong = Vec::from_iter(prepaid.filter(|(number, tags)| !is_right(*number, tags)));
+        assert!(wrong.is_empty(), "{} have a wrong {tags}, such as {:?}", wrong.len(), wrong.first());
+    }
+
+    fn write_recharges(&self, days: &Range<usize>) -> String {
+        let table = recharges::table(self.select(|number| !is_postpaid(number)), days);
+        self.nodes.write_file(&format!("recharges-{}-{}.csv", days.start, days.end), &table)
     }
 
     fn check_erased(&self) {

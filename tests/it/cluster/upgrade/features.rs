@@ -41,10 +41,7 @@ const FEATURES: &[Feature] = &[
     Feature {
         since: ClusterVersion::V7,
         keyword: "median",
-        request: |client| {
-            let event = "events: [{type: usual.paid, updates: [{tag: usual_paid, median: 1, window: 9d}]}]";
-            publish_file(client, "usual.yaml", &format!("tags: [{{id: usual_paid, type: number}}]\n{event}"))
-        },
+        request: |client| publish_indicator(client, "usual_paid", "number", "median: 1, window: 9d"),
     },
     Feature {
         since: ClusterVersion::V7,
@@ -106,6 +103,75 @@ lifecycle: {tag: drill_stage, stages: [active, dormant], daily: '05:00'}";
         request: |client| {
             let text = "tags: [{id: drill_risk, type: number}]\nmodels: [{id: drill_risk, predicts: lapsed}]";
             publish_file(client, "prediction.yaml", text)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "days",
+        request: |client| publish_indicator(client, "paid_7d", "number", "sum: 1, days: 7"),
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "most",
+        request: |client| publish_indicator(client, "commonest", "int", "most: 1, window: 9d"),
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "gap",
+        request: |client| publish_indicator(client, "usual_gap", "number", "gap: true, window: 9d"),
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "time",
+        request: |client| publish_indicator(client, "first_at", "time", "min: event.time"),
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "repeat_after",
+        request: |client| {
+            publish_item(
+                client,
+                "offers",
+                "cake",
+                &json!({"owner": "partner:cafe", "partner_pays": 1, "repeat_after": "30d"}),
+            )
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "stage",
+        request: |client| {
+            let feed = json!({"kind": "file", "path": "moves.ndjson", "types": ["stage"]});
+            publish_item(client, "feeds", "moves", &feed)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "ttl_minutes",
+        request: |client| {
+            let keys = json!({"body": "ttl={{ ttl_minutes }}", "headers": {"content-type": "text/plain"}});
+            publish_http_channel(client, "expiring", keys)
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "validity",
+        request: |client| publish_http_channel(client, "valid", json!({"validity": "2h"})),
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "retry",
+        request: |client| {
+            let receipts = json!({"address": "to", "status": "state", "statuses": {"busy": "retry"}});
+            publish_http_channel(client, "retried", json!({"receipts": receipts}))
+        },
+    },
+    Feature {
+        since: ClusterVersion::V7,
+        keyword: "dismissal",
+        request: |client| {
+            let dismissal = json!({"item": "offer/coupon//fell", "reason": "Known"});
+            client.json("POST", "/v1/attention/dismissals", &dismissal)
         },
     },
     Feature {
@@ -220,6 +286,24 @@ pub fn add_confirmation(client: &Client, order: &str) -> Reply {
     let item =
         json!({"to": "fulfilment", "recheck": false, "release_on_failure": false, "on_done": confirmation});
     publish_item(client, "orders", order, &item)
+}
+
+/// Publishes a tag, and an event that updates it.
+fn publish_indicator(client: &Client, tag: &str, kind: &str, update: &str) -> Reply {
+    let text = format!(
+        "tags: [{{id: {tag}, type: {kind}}}]\nevents: [{{type: {tag}.seen, updates: [{{tag: {tag}, {update}}}]}}]"
+    );
+    publish_file(client, &format!("{tag}.yaml"), &text)
+}
+
+/// Adds these keys to a channel that no offer uses.
+fn publish_http_channel(client: &Client, id: &str, mut keys: Json) -> Reply {
+    for (key, value) in [("kind", "http"), ("url", "http://127.0.0.1:9/send"), ("to", "t.mobile")] {
+        keys[key] = json!(value);
+    }
+    let mut channels = client.get("/v1/playbooks/active/items/channels/channels").ok()["item"].take();
+    channels[id] = keys;
+    publish_item(client, "channels", "channels", &channels)
 }
 
 fn publish_item(client: &Client, section: &str, id: &str, item: &Json) -> Reply {
