@@ -75,6 +75,11 @@ class Node:
         """The memory of its process. Linux only."""
         return int(Path(f"/proc/{self.process.pid}/status").read_text().split("VmRSS:")[1].split()[0]) * 1024
 
+    def settled_bytes(self) -> int:
+        """The same, once it has returned its freed memory, which it does every ten seconds."""
+        time.sleep(12)
+        return self.resident_bytes()
+
     def command(self, *words: object) -> bytes:
         return run(self.rapport, *words, "--server", self.server)
 
