@@ -118,8 +118,10 @@ proptest! {
 #[test]
 fn a_stored_version_shares_only_equal_offers() {
     let compiled = |price: u32| {
-        let text =
-            format!("offers: [{{id: a, value: {{clv: 1}}}}, {{id: b, price: {price}, value: {{clv: 1}}}}]");
+        let text = format!(
+            "tags: [{{id: age, type: int}}]
+offers: [{{id: a, value: {{clv: 1}}}}, {{id: b, price: {price}, value: {{clv: 1}}}}]"
+        );
         compile(&[("playbook.yaml".to_owned(), text)], &Dictionary::default()).unwrap()
     };
     let [old, new] = [5, 6].map(compiled);
