@@ -331,7 +331,7 @@ impl Week {
         self.expect_marketing(WIN_BACK, lapses);
     }
 
-    /// Whoever has visibly stopped is certain to lapse, and few of those who recharged yesterday do.
+    /// A customer who has visibly stopped is certain to lapse, and few of those who recharged yesterday do.
     fn predict_lapses(&mut self) {
         self.nodes.learn_prediction(&self.write_recharges(&(0..ALL_DAYS)));
         self.nodes.publish(REFRESHED_FIRST_PRODUCT);

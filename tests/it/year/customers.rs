@@ -360,7 +360,7 @@ pub fn send_event_at(world: &World, number: usize, kind: &str, id: &str, data: &
     world.discrepancies.require(count(&answer["accepted"]) == 1, format_args!("{event}: {answer}"));
 }
 
-/// An objection outlives its customer, and also covers whoever shares their phone.
+/// An objection outlives its customer, and also covers other customers with their phone.
 fn erase_customer(world: &mut World, number: usize) {
     let survivor = world.books.survivor(number);
     if !std::mem::replace(&mut world.books.people[survivor].is_erased, true) {

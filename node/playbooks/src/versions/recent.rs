@@ -16,6 +16,7 @@ const SIZE_BYTES_MAX: usize = 64 << 20;
 const IDLE_MAX: Duration = Duration::from_mins(15);
 /// As measured on the demo's table.
 const COMPILED_OFFER_BYTES: usize = 1_600;
+/// Estimated from the sizes of its parts.
 const SOURCE_OFFER_BYTES: usize = 3_000;
 
 /// The most recently used come first.
