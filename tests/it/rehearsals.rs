@@ -150,17 +150,21 @@ fn a_folder_source_lends_its_mapping_and_frame_to_files_without_ids() {
     let plain = operator.rehearse("");
     let rows = operator.recharges.iter().map(|(at, id, amount)| format!("{id}|{at}|{amount}\n"));
     // Its first and last lines look like rows, but are none.
-    let frame = |id: &str| format!("{id}|{}|50\n", time(1, 12));
-    operator.write("cdr_1.txt", &(frame("HDR") + &String::from_iter(rows) + &frame("TRL")));
+    let frame = |id: &str| format!("{id}|{}|{}\n", time(1, 12), operator.recharges.len());
+    let cut_off = frame("HDR") + &String::from_iter(rows);
+    operator.write("cdr_2.txt", &cut_off);
+    operator.write("cdr_1.txt", &(cut_off + &frame("TRL")));
     let mapping = "{header: false, names: [who, when, amount], customer: who, constants: {type: recharge}, columns: {when: {field: time}, amount: {field: amount}}}";
     operator.write(
         "playbook/sources.yaml",
         &format!("sources: [{{id: cdr, kind: folder, path: inbox, pattern: 'cdr_*', skip_lines: 1, trailer: 'TRL|*|{{count}}', mapping: {mapping}}}]"),
     );
 
-    let output =
-        operator.run(&format!("playbook rehearse playbook --from {FIRST_DAY} --json --events cdr_1.txt"));
-    let report = output.assert_success().json();
+    let rehearse =
+        |file| operator.run(&format!("playbook rehearse playbook --from {FIRST_DAY} --json --events {file}"));
+    let refused = rehearse("cdr_2.txt");
+    assert!(refused.exit_code == 2 && refused.stderr.contains("is not a trailer"), "{refused:?}");
+    let report = rehearse("cdr_1.txt").assert_success().json();
     assert_eq!(report["sample"]["customers"], plain["sample"]["customers"]);
     assert_eq!(report["programmes"], plain["programmes"]);
 }

@@ -40,6 +40,7 @@ pub mod table;
 pub mod json_lines;
 pub mod sample;
 pub mod source;
+pub mod frame;
 pub mod list;
 pub mod ids;
 pub mod column_types;

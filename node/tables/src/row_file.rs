@@ -7,13 +7,14 @@ use crate::input::{FileFormat, Input, ROW_COLUMN, Text};
 use crate::json_lines::JsonLines;
 use crate::line_totals::LineTotals;
 use crate::mapping::Mapping;
-use crate::row::{ImportLine, Reject, Row};
+use crate::row::{ImportLine, ReadyRow, Reject, Row};
 use crate::sample::sample;
 use crate::table::Table;
 use crate::table_layout::{TableLayout, TableRecord};
 use std::fmt;
 use std::io::{self, Read};
 use std::iter::from_fn;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Items in the order of the file. A read error ends them.
@@ -25,6 +26,8 @@ pub struct RowFile {
     pub text: Text,
     /// The keys of the mapping that have no meaning for the file's format.
     pub ignored_keys: Vec<&'static str>,
+    /// The lines on which rows start, counted from 1.
+    pub(crate) row_lines: Range<u64>,
     contents: Contents,
     /// For lines of JSON. A table has its own.
     totals: Arc<LineTotals>,
@@ -56,7 +59,7 @@ impl RowFile {
         };
 
         let ignored_keys = input.format.ignored_keys(mapping, text.sheet.as_deref());
-        Ok(RowFile { text, ignored_keys, contents, totals: Arc::default() })
+        Ok(RowFile { text, ignored_keys, row_lines: 0..u64::MAX, contents, totals: Arc::default() })
     }
 
     /// `None` for lines of JSON.
@@ -111,6 +114,12 @@ impl RowFile {
 
     /// The rows with their ids, without those that `when` skips. `bytes` are those of [`RowFile::text`].
     pub fn rows(&self, bytes: Box<dyn Read + Send>) -> Items<Row> {
+        self.within_row_lines(self.all_rows(bytes), |row| match row {
+            Row::Ready(ReadyRow { line, .. }) | Row::Rejected(Reject { line, .. }) => *line,
+        })
+    }
+
+    fn all_rows(&self, bytes: Box<dyn Read + Send>) -> Items<Row> {
         let (mut json, layout) = match &self.contents {
             Contents::Table(table) => return Box::new(table.rows(bytes)),
             Contents::Lines(json, layout) => (json.clone(), layout.as_ref()),
@@ -134,6 +143,12 @@ impl RowFile {
 
     /// Like [`RowFile::rows`] for a node, which checks lines of JSON itself. Rows that `when` skips may come as rejections.
     pub fn lines(&self, bytes: Box<dyn Read + Send>) -> Items<Result<ImportLine, Reject>> {
+        self.within_row_lines(self.all_lines(bytes), |row| match row {
+            Ok(ImportLine { line, .. }) | Err(Reject { line, .. }) => *line,
+        })
+    }
+
+    fn all_lines(&self, bytes: Box<dyn Read + Send>) -> Items<Result<ImportLine, Reject>> {
         let (mut json, layout) = match &self.contents {
             Contents::Table(table) => return Box::new(table.rows(bytes).map(|row| row.map(Row::into_line))),
             Contents::Lines(json, layout) => (json.clone(), layout.as_ref()),
@@ -154,6 +169,11 @@ impl RowFile {
             .transpose()
         });
         Box::new(self.totals.with_returns_last(lines, |line| Some(line.as_ref().ok()?.as_ref().ok()?.line)))
+    }
+
+    fn within_row_lines<T: 'static>(&self, rows: Items<T>, line_of: fn(&T) -> u64) -> Items<T> {
+        let lines = self.row_lines.clone();
+        Box::new(rows.filter(move |row| !row.as_ref().is_ok_and(|row| !lines.contains(&line_of(row)))))
     }
 
     /// A random sample of [`RowFile::lines`], and the number of rows. The first line of JSON stays first, since it may be a header. Blocks.

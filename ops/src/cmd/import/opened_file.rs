@@ -12,15 +12,15 @@ use node_tables::TableError;
 use node_tables::column_plan::{ColumnPlan, TableSchema};
 use node_tables::export::Export;
 use node_tables::fields::RowKind;
+use node_tables::frame;
 use node_tables::input::{FileFormat, Input};
 use node_tables::mapping::Mapping;
 use node_tables::proposal::ProposedMapping;
-use node_tables::row::{ReadyRow, Reject, Row};
+use node_tables::row::Row;
 use node_tables::row_file::{Items, RowFile};
 use node_tables::table::Table;
 use playbook::sources::FolderSource;
 use std::fmt;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// A streaming iterator over a file's rows.
@@ -32,8 +32,6 @@ pub struct OpenedFile {
     file: RowFile,
     /// `None` for a pipe that can be read only once.
     size_bytes: Option<u64>,
-    /// The lines on which rows start, counted from 1.
-    lines: Range<u64>,
 }
 
 impl OpenedFile {
@@ -71,15 +69,17 @@ impl OpenedFile {
             file.add_up_json_purchases().map_err(|error| failure(error.into()))?;
         }
         let size_bytes = file.text.size_bytes.or(size_bytes);
-        Ok(OpenedFile { path: path.to_owned(), file, size_bytes, lines: 0..u64::MAX })
+        Ok(OpenedFile { path: path.to_owned(), file, size_bytes })
     }
 
-    /// Leaves out the leading lines and the trailer of a folder's file.
-    pub fn without_frame(self, source: &FolderSource) -> Result<OpenedFile, Failure> {
-        let trailer = source.trailer.as_ref().map(|_| self.file.text.last_line()).transpose();
-        let trailer = trailer.map_err(|error| file_failure("read", &self.path, &error))?;
-        let end = trailer.map_or(u64::MAX, |(number, _)| number);
-        Ok(OpenedFile { lines: source.skip_lines + 1..end, ..self })
+    /// Leaves out the leading lines and the trailer of a folder's file. Refuses a file that is cut off, as the node would.
+    pub fn without_frame(mut self, source: &FolderSource) -> Result<OpenedFile, Failure> {
+        match frame::remove(&mut self.file, source)
+            .map_err(|error| table_failure(&self.path, error.into()))?
+        {
+            Some(truncation) => Err(table_failure(&self.path, TableError::Format(truncation))),
+            None => Ok(self),
+        }
     }
 
     /// Whether a table has times without an offset, and no zone for them.
@@ -103,14 +103,7 @@ impl OpenedFile {
     pub fn rows(&mut self) -> Result<(Rows, ProgressBar), Failure> {
         let bytes = (self.file.text.open)().map_err(|error| file_failure("read", &self.path, &error))?;
         let bar = bytes_bar(self.size_bytes.unwrap_or(0), "import");
-        let lines = self.lines.clone();
-        let rows = self.file.rows(Box::new(bar.wrap_read(bytes))).filter(move |row| match row {
-            Ok(Row::Ready(ReadyRow { line, .. }) | Row::Rejected(Reject { line, .. })) => {
-                lines.contains(line)
-            }
-            Err(_) => true,
-        });
-        Ok((Box::new(rows), bar))
+        Ok((self.file.rows(Box::new(bar.wrap_read(bytes))), bar))
     }
 
     /// The totals and the sample by which the node judges the file; `None` for a pipe that can be read only once.

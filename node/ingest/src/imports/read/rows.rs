@@ -7,7 +7,6 @@ use node_tables::row::{ImportLine, Reject};
 use node_tables::row_file::{Items, RowFile};
 use node_web::error::Problem;
 use std::io::{self, Read};
-use std::ops::Range;
 
 /// The approximate number of rows that are applied together, as in a stream's batch.
 const BATCH_ROWS: usize = 2_000;
@@ -42,20 +41,6 @@ impl ImportRows {
     pub fn from_reader(file: &mut RowFile, bytes: Box<dyn Read + Send>) -> ImportRows {
         let header = file.write_by_position(usize::MAX);
         ImportRows { rows: file.lines(bytes), header }
-    }
-
-    /// Only the rows whose first lines, counted from 1, are in this range.
-    pub fn within(self, lines: Range<u64>) -> ImportRows {
-        let is_within = move |row: &io::Result<RowResult>| match row {
-            Ok(Ok(ImportLine { line, .. }) | Err(Reject { line, .. })) => lines.contains(line),
-            Err(_) => true,
-        };
-        ImportRows { rows: Box::new(self.rows.filter(is_within)), ..self }
-    }
-
-    /// How many rows there are, unreadable ones included. Blocks.
-    pub fn count(mut self) -> io::Result<u64> {
-        self.rows.try_fold(0, |count, row| row.map(|_| count + 1))
     }
 
     /// Reads a batch of about `bytes_max`, and returns it with the remaining rows. Reading starts before the future is polled.

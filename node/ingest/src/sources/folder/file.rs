@@ -20,6 +20,7 @@ use bytes::Bytes;
 use node_runtime::blocking::spawn_blocking;
 use node_tables::column_plan::TableSchema;
 use node_tables::consent_line::may_be_opt_out;
+use node_tables::frame;
 use node_tables::input::{Input, Resources};
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
@@ -38,7 +39,6 @@ use std::time::{Duration, UNIX_EPOCH};
 use storage::StoreError;
 use tokio::sync::OnceCell;
 use tracing::{info, warn};
-use wildmatch::WildMatch;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The subfolder for rejected rows.
@@ -46,8 +46,6 @@ pub const REJECTS: &str = "rejects";
 /// Attempts for events that fail transiently (no owner, overload), before the file is deferred to the next pass.
 const ATTEMPTS_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// A longer last line is not treated as a trailer.
-const TRAILER_BYTES_MAX: usize = 1_024;
 
 /// The result of processing a complete file.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -281,36 +279,8 @@ fn open_checked_rows(
         warn!(source = &*source.id, ignored = ?file.ignored_keys, warnings = ?file.text.warnings, "a file is read with warnings");
     }
 
-    let text = file.text.clone();
-    let mut rows = |end: u64| {
-        ImportRows::open(&mut file).map_err(refused).map(|rows| rows.within(source.skip_lines + 1..end))
-    };
-    let Some((prefix, suffix)) = &source.trailer else { return Ok((rows(u64::MAX)?, None)) };
-
-    // Without a trailer, the last line is left out too: it may be cut off.
-    let (number, line) = text.last_line().map_err(refused)?;
-    let actual = rows(number)?.count().map_err(refused)?;
-    let truncation = match parse_trailer_count(&line, prefix, suffix) {
-        None => Some(format!("its last line is not a trailer like `{prefix}{{count}}{suffix}`")),
-        Some(expected) => {
-            (actual != expected).then(|| format!("its trailer counts {expected} rows, and it has {actual}"))
-        }
-    };
-    Ok((rows(number)?, truncation))
-}
-
-/// The first number in a line that lies between the two patterns.
-fn parse_trailer_count(line: &str, prefix: &str, suffix: &str) -> Option<u64> {
-    if line.len() > TRAILER_BYTES_MAX {
-        return None;
-    }
-    let mut starts = line.char_indices().filter(|(_, ch)| ch.is_ascii_digit()).map(|(start, _)| start);
-    starts.find_map(|start| {
-        let (head, rest) = line.split_at(start);
-        let (digits, tail) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
-        (WildMatch::new(prefix).matches(head) && WildMatch::new(suffix).matches(tail))
-            .then(|| digits.parse().ok())?
-    })
+    let truncation = frame::remove(&mut file, source).map_err(refused)?;
+    Ok((ImportRows::open(&mut file).map_err(refused)?, truncation))
 }
 
 type ParsedRow = Result<(Origin, SourceRow), Reject>;
@@ -453,24 +423,5 @@ pub fn transient(reason: impl std::fmt::Display) -> Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         transient(error)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_row_count_is_parsed_from_a_trailer() {
-        let check = |trailer: &str, line: &str, expected: Option<u64>| {
-            let (before, after) = trailer.split_once("{count}").expect("a count");
-            assert_eq!(parse_trailer_count(line, before, after), expected, "{trailer} {line}");
-        };
-        check("TRL;{count}", "TRL;0012", Some(12));
-        check("T|*|{count}|*", "T|20261226|7|99.50", Some(7));
-        check("99{count}", "990000003", Some(3));
-        check("TRL;{count}", "TRL;12;x", None);
-        check("TRL;{count}", "4917;12", None);
-        check("{count}", "99999999999999999999999", None);
     }
 }
