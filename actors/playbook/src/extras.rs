@@ -6,6 +6,7 @@
 use super::price_plans::PricePlan;
 use super::{Contents, Formula, Rule, TagNumber, UseCase};
 use crate::base::value::Name;
+use crate::layers::Layer;
 use crate::locale::FormatOverrides;
 use crate::orders::OrderTexts;
 use crate::plan_families::Period;
@@ -57,6 +58,8 @@ pub struct Extras {
     pub order_texts: OrderTexts,
     /// The events that accept the offer, instead of a reply.
     pub accepted_by: Option<Box<AcceptedBy>>,
+    /// The rules that only the compiler wrote.
+    pub generated_rules: Vec<Layer>,
     /// Whether the offer has `learn: false`.
     pub is_kept_from_learning: bool,
     /// How long a sale makes an owner: 0 if it makes none, or [`FOREVER_MS`].
@@ -147,6 +150,7 @@ impl Extras {
             order: _,
             order_texts: _,
             accepted_by: _,
+            generated_rules: _,
             is_kept_from_learning: _,
             lasts_ms: _,
             period: _,

@@ -22,8 +22,8 @@ partners: [{id: cafe, tags: [age], audience_min: 50}]
 ";
 
 /// Looks at so many customers of 20 to 29 years.
-fn run_preflight(customers: i64, extent: Extent) -> Report {
-    let mut subject = Subject::consenting(playbook_of(PLAYBOOK));
+fn run_preflight(playbook: &str, customers: i64, extent: Extent) -> Report {
+    let mut subject = Subject::consenting(playbook_of(playbook));
     let mut preflight =
         Preflight::new(subject.active.clone(), Revision::for_version(ClusterVersion::active()));
     for n in 0..customers {
@@ -41,16 +41,32 @@ fn findings_with(report: &Report, severity: FindingSeverity) -> Vec<(&str, &str)
 }
 
 #[test]
+fn only_a_rule_that_somebody_wrote_is_too_wide() {
+    let playbook = r#"
+tags: [{id: age, type: int}]
+events: [{type: recharge}]
+offers:
+  - {id: lasting, value: {clv: 1}, lasts: 7d}
+  - {id: target, value: {clv: 1}, accepted_by: {event: recharge, within: 3d, at_least: t.age}}
+  - {id: written, value: {clv: 1}, accepted_by: {event: recharge, within: 3d, at_least: t.age}, rules: {suitable: "t.age > 0"}}
+"#;
+    let report = run_preflight(playbook, 100, Extent::All);
+    let mut findings = findings_with(&report, FindingSeverity::Warn);
+    findings.retain(|(code, _)| *code == "wide_rule");
+    assert_eq!(findings, [("wide_rule", "written")]);
+}
+
+#[test]
 fn offer_that_fits_nobody_in_a_sample_may_fit_others() {
     let doubts = [("audience_below_min", "few"), ("unreachable", "rare")];
-    let all = run_preflight(200, Extent::All);
+    let all = run_preflight(PLAYBOOK, 200, Extent::All);
     assert_eq!(findings_with(&all, FindingSeverity::Fail), doubts);
     assert!(!all.passed());
     for (customers, extent, rests_on) in [
         (200, Extent::Sample, "of 200 customers evaluated, not all"),
         (5, Extent::All, "only 5 customers yet"),
     ] {
-        let report = run_preflight(customers, extent);
+        let report = run_preflight(PLAYBOOK, customers, extent);
         assert!(report.passed(), "{:?}", report.findings);
         let warned = findings_with(&report, FindingSeverity::Warn);
         assert!(doubts.iter().all(|doubt| warned.contains(doubt)), "{warned:?}");
@@ -87,7 +103,7 @@ offers:
 
 #[test]
 fn a_score_that_is_not_a_number_is_counted_and_reported() {
-    let report = run_preflight(200, Extent::Sample);
+    let report = run_preflight(PLAYBOOK, 200, Extent::Sample);
     let by_zero = report.offers.iter().find(|(offer, _)| &**offer == "by-zero").expect("counted").1;
     assert_eq!((by_zero.eligible, by_zero.not_finite), (200, 20));
     assert!(findings_with(&report, FindingSeverity::Warn).contains(&("not_finite", "by-zero")));

@@ -91,6 +91,7 @@ pub fn extras(
             None => response_windows(raw, label, cx),
         },
         accepted_by,
+        generated_rules: Vec::new(),
         lasts_ms: raw.lasts.as_ref().and_then(|text| super::lasts::lasts_ms(text, label, cx)).unwrap_or(0),
         period: raw.period.as_ref().and_then(|text| super::periods::period(text, label, cx)),
         replacement: super::replaces::replacement(offer, raw, label, cx),

@@ -22,6 +22,7 @@ use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
 use playbook::contents::ANY_CHANNEL;
+use playbook::layers::Layer;
 use playbook::offer::{Offer, OfferKind, PRIOR_DEFAULT, Validity};
 use playbook::vocabulary::{OWN, PURPOSES};
 use playbook::{Affinity, Contents, EventType, Formula, Partner, Tag, TagKind, TagNumber, TagValue, UseCase};
@@ -180,6 +181,11 @@ fn offer(
         extras.value_by_price = cx.formula_if_valid(&text.value);
     }
     super::lasts::exclude_owners(&mut offer, raw, &label, cx);
+    for (layer, written) in Layer::ALL.into_iter().zip([&raw.eligible, &raw.applicable, &raw.suitable]) {
+        if written.is_none() && layer.rule(&offer).is_some() {
+            offer.extras.get_or_insert_default().generated_rules.push(layer);
+        }
+    }
     if let Some(campaign) = &raw.campaign {
         cx.refer("calendar", &campaign.value);
         offer.extras.get_or_insert_default().campaign = Some(cx.intern(&campaign.value));

@@ -435,8 +435,8 @@ impl Preflight {
             add_finding(FindingSeverity::Warn, "not_finite", Some(offer), text);
         }
         for (layer, matched) in Layer::ALL.iter().zip(count.rule_matches) {
-            // The compiler adds to this rule that the target and the reward can be computed.
-            let is_generated = matches!(layer, Layer::Suitable) && offer.accepted_by().is_some();
+            let is_generated =
+                offer.extras.as_ref().is_some_and(|extras| extras.generated_rules.contains(layer));
             let Some(rule) = layer.rule(offer).filter(|_| !is_generated) else { continue };
             if matched == self.customers && self.customers >= SIGNIFICANT_CUSTOMERS_MIN {
                 let text = format!(
