@@ -99,6 +99,26 @@ fn only_the_round_moves_by_time_and_an_event_moves_back_at_once() {
 }
 
 #[test]
+fn the_data_that_first_places_a_customer_is_no_move() {
+    let text = PLAYBOOK.replace("SILENT", BY_RECENCY).replace("[active, dormant]", "[dormant, active]");
+    let text = &text[..text.find("journeys:").expect("a journey")];
+    let known_since = |since: f64| {
+        let mut ann = Subject::new(playbook_of(text));
+        send(&mut ann, "visit", since, since);
+        ann
+    };
+
+    let mut created_by_history = Subject::new(playbook_of(text));
+    assert_eq!(send(&mut created_by_history, "recharge", 1.0, 10.0), [""; 0]);
+    assert_eq!(stage(&created_by_history), "active");
+    let mut loaded_before_history = known_since(10.0);
+    assert_eq!(send(&mut loaded_before_history, "recharge", 1.0, 10.0), [""; 0]);
+    assert_eq!(stage(&loaded_before_history), "active");
+
+    assert_eq!(send(&mut known_since(10.0), "recharge", 11.0, 11.0), ["stage dormant active"]);
+}
+
+#[test]
 fn a_change_that_completes_a_timed_rule_moves_at_once() {
     let mut ann = subscriber("days_since(t.last_at) >= 30 && t.balance < 1");
     ann.tag("balance", Value::Number(5.0));

@@ -39,13 +39,15 @@ impl ProfileMut<'_> {
                 history.record_transitions(lifecycle, fired.into_iter(), applied_event.at);
             });
         }
+        let is_for_rounds =
+            |transition: &StageTransition| transition.depends_on_time && lifecycle.daily_minute.is_some();
         // Bounded by the number of stages, so that a cycle of conditions terminates.
         for _ in 0..lifecycle.stages.len() {
             let Some(current) = self.lifecycle.stage() else { break };
             let at = applied_event.at.max(current.since);
             let has_changed = held.0.is_some() || before.as_ref() != Some(&current);
             let applies = |&(ix, transition): &(usize, &StageTransition)| {
-                if transition.depends_on_time && lifecycle.daily_minute.is_some() {
+                if is_for_rounds(transition) {
                     has_changed
                         && self.is_true_by_change(
                             (ix, transition),
@@ -58,7 +60,13 @@ impl ProfileMut<'_> {
                 }
             };
             let Some((_, next)) = lifecycle.conditions_from(&current.name).find(applies) else { break };
-            self.change_stages(|history| history.record_transitions(lifecycle, std::iter::once(next), at));
+            self.change_stages(|history| {
+                // As in a customer's first round: they were in that stage all along, and only the data is new.
+                if is_for_rounds(next) {
+                    history.forget_beginning(lifecycle, at);
+                }
+                history.record_transitions(lifecycle, std::iter::once(next), at);
+            });
             if self.lifecycle.stage().as_ref() == Some(&current) {
                 break;
             }

@@ -96,6 +96,14 @@ impl StageHistory {
         }
     }
 
+    /// If the life cycle began at `at` and nothing has happened since, lets the next transition begin it instead, so that it is no move.
+    pub fn forget_beginning(&mut self, lifecycle: &LifeCycle, at: Timestamp) {
+        let beginning = (at, StageMove::Begin(Name::clone(&lifecycle.stages[0].name)));
+        if let Some(buffer) = self.0.as_mut().filter(|buffer| buffer.recent().len() == 1) {
+            buffer.remove(|step| *step == beginning);
+        }
+    }
+
     /// Records an event's candidate transitions. The stage at that time determines which one applies.
     pub fn record_transitions<'a>(
         &mut self,
