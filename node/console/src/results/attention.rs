@@ -75,7 +75,7 @@ fn can_dismiss(context: &PageContext, item: &AttentionItem) -> bool {
 
 fn dismissal_form(context: &PageContext, item: &AttentionItem) -> Html {
     html! { @if can_dismiss(context, item) {
-        details {
+        details.dismissal {
             summary { "Dismiss" }
             form method="post" action={ (PATH) "/dismiss" } {
                 (context.form_fields())

@@ -241,10 +241,9 @@ fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Html {
     };
     let outcomes = revenue::outcomes(context);
     let [earned, earlier_earned] = [current, previous].map(|totals| revenue::total(&outcomes, totals));
-    let counted = outcomes.iter().filter(|outcome| current.outcomes.contains_key(&*outcome.id));
     let revenue_note = html! {
         div { (comparison(&overview.previous, relative(earned, earlier_earned), &money(context, earlier_earned))) }
-        div { @for outcome in counted { (id_label(&outcome.id)) ", " } "with or without marketing" }
+        div { @for (id, _) in revenue::parts(&outcomes, current) { (id_label(id)) ", " } "with or without marketing" }
     };
 
     let awaits_sales = current.sales_delay_days.max(previous.sales_delay_days) > 1

@@ -22,23 +22,38 @@ pub(super) fn outcomes(context: &PageContext) -> Vec<&OutcomeDefinition> {
 
 /// The revenue of all customers.
 pub(super) fn total(outcomes: &[&OutcomeDefinition], activity: &KpiAnswer) -> f64 {
-    sum(outcomes, |id| Some(activity.outcomes.get(id)?.amount))
+    sum(&parts(outcomes, activity))
+}
+
+/// The outcomes that make up the revenue of all customers, with their amounts.
+pub(super) fn parts<'a>(outcomes: &[&'a OutcomeDefinition], activity: &KpiAnswer) -> Vec<(&'a str, f64)> {
+    largest_by_source(outcomes, |id| Some(activity.outcomes.get(id)?.amount))
 }
 
 /// The revenue of a report's customers outside its control groups. `None` if no outcome is revenue.
 pub(super) fn of_report(context: &PageContext, report: &ResultsAnswer) -> Option<f64> {
     let outcomes = outcomes(context);
-    let of_group = |group: &GroupAnswer| sum(&outcomes, |id| group.outcomes.get(id)?.amount);
+    let of_group =
+        |group: &GroupAnswer| sum(&largest_by_source(&outcomes, |id| group.outcomes.get(id)?.amount));
     (!outcomes.is_empty()).then(|| treated_groups(report).map(of_group).sum())
 }
 
 /// Outcomes of one source may count the same sales, so only the largest of them is added.
-fn sum(outcomes: &[&OutcomeDefinition], amount_of: impl Fn(&str) -> Option<f64>) -> f64 {
+fn largest_by_source<'a>(
+    outcomes: &[&'a OutcomeDefinition],
+    amount_of: impl Fn(&str) -> Option<f64>,
+) -> Vec<(&'a str, f64)> {
     let mut by_source = BTreeMap::new();
     for outcome in outcomes {
         let Some(amount) = amount_of(&outcome.id) else { continue };
-        let largest = by_source.entry(&outcome.source).or_insert(amount);
-        *largest = largest.max(amount);
+        let largest = by_source.entry(&outcome.source).or_insert((&*outcome.id, amount));
+        if amount > largest.1 {
+            *largest = (&*outcome.id, amount);
+        }
     }
-    by_source.values().fold(0.0, |sum, amount| sum + amount)
+    by_source.into_values().collect()
+}
+
+fn sum(parts: &[(&str, f64)]) -> f64 {
+    parts.iter().fold(0.0, |sum, (_, amount)| sum + amount)
 }

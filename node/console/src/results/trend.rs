@@ -139,10 +139,14 @@ impl<'a> ComparedDays<'a> {
             }));
         let [later, earlier] =
             self.periods.each_ref().map(|(_, dates)| format_day_range(&dates[0], &dates[dates.len() - 1]));
+        let is_shortened = self.periods.iter().any(|(kpis, compared)| compared.len() < dates(kpis).len());
 
         html! {
             @if is_known && is_comparable && !changes.is_empty() {
-                p { (later) ", compared with " (earlier) ": " (changes.join(", ")) "." }
+                p {
+                    (later) ", compared with " (earlier) ": " (changes.join(", ")) "."
+                    @if is_shortened { span.quiet { " Equally many complete days are compared." } }
+                }
             }
         }
     }
