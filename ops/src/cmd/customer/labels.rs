@@ -1,6 +1,6 @@
 //! Human-readable text for offers and responses. The labels of single codes are shared with the console.
 
-use crate::output::{Show, show_or};
+use crate::output::{Show, format_percent, show_or};
 pub use node_api::code_labels::{arm, basis, reason, response_label, step, waiting};
 use node_api::customer::{ContactAnswer, GivenAnswer, JourneyAnswer};
 use node_api::decision::{DecisionAnswer, ItemAnswer};
@@ -52,7 +52,7 @@ pub fn selection_reasons(
         return reasons.join("; ");
     }
     // It may be only the prior, so the text claims nothing about other customers.
-    format!("no personal reason; estimated chance {:.1} %", item.propensity * 100.0)
+    format!("no personal reason; estimated chance {}", format_percent(item.propensity))
 }
 
 /// The reason that withheld the most offers, as a suffix such as `: no consent`. Empty if none was withheld.
