@@ -37,6 +37,10 @@ impl EditingCache {
         self.conversions.evict_idle();
         self.combinations.evict_idle();
     }
+
+    fn last_valid(&self) -> Option<AcceptedPlaybook> {
+        self.compilations.find(|compilation| compilation.result.is_ok())?.result.clone().ok()
+    }
 }
 
 impl Playbooks {
@@ -67,9 +71,7 @@ impl Playbooks {
             return Ok(source);
         }
 
-        let compiled = self.editing.compilations.find(|compilation| compilation.result.is_ok());
-        let compiled =
-            compiled.and_then(|compilation| Some(Arc::clone(&compilation.result.as_ref().ok()?.source)));
+        let compiled = self.editing.last_valid().map(|accepted| accepted.source);
         let similar = compiled.or_else(|| Some(self.editing.sources.find(|_| true)?.1));
         let share = move |mut source: Source| {
             source.share_offers_with(&similar.unwrap_or_default());
@@ -100,12 +102,11 @@ impl Playbooks {
             return Ok(found);
         }
 
-        let last_valid = compilations.find(|other| other.result.is_ok());
+        let last_valid = self.editing.last_valid();
         let input = Arc::clone(&files);
         let compiled = run_blocking(move || {
-            let previous = last_valid.as_ref().and_then(|last| {
-                Some(Previous { files: &last.files, source: &last.result.as_ref().ok()?.source })
-            });
+            let previous =
+                last_valid.as_ref().map(|last| Previous { files: &last.files, source: &last.source });
             compile_after(previous, &input, &dictionary)
         });
 
