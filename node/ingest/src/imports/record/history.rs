@@ -16,6 +16,7 @@ use node_api::time::Time;
 use node_runtime::jobs::Job;
 use node_web::Core;
 use node_web::error::Problem;
+use node_web::event_days;
 use node_web::import_problems::{recent_imports, stopped_files, unreadable_words};
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -25,6 +26,7 @@ use playbook::base::timestamp::DAY_MS;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
+use tracing::warn;
 
 /// About 25 KB.
 const IMPORTS_MAX: usize = 100;
@@ -56,6 +58,12 @@ pub async fn report(
     for (field, text) in [("kind", &summary.kind), ("name", &summary.name)] {
         check_name(field, text, IMPORT_NAME_BYTES_MAX)
             .map_err(|error| Problem::bad_request(error.code, error.detail))?;
+    }
+    // The round that this import has held up must see its events, also on another node.
+    if summary.finished
+        && let Err(error) = event_days::save(&core).await
+    {
+        warn!(%error, "could not record the days of an import's events");
     }
     recent_imports(&core)
         .update(|imports| {
