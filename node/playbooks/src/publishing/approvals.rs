@@ -405,8 +405,11 @@ impl Playbooks {
                 .any(|submission| !approvals.is_outdated(submission)),
         };
 
+        // To earlier releases it is a rollback, and a second submission would hide who published that version.
+        let can_wait = |new: &&Submission| ClusterVersion::V7.is_active() || !approvals.was_active(&new.id);
+
         let update = |list: &mut Vec<Submission>| {
-            for new in changes {
+            for new in changes.iter().filter(can_wait) {
                 let is_stored =
                     |stored: &Submission| stored.change() == new.change() && !approvals.is_published(stored);
                 let stored = list.iter().position(is_stored).map(|ix| list.remove(ix));
