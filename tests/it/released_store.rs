@@ -182,7 +182,13 @@ pub fn assert_playbook_ids_unchanged(client: &Client) {
     for activation in activations.as_array().expect("a list") {
         let id = activation["id"].as_str().expect("an id");
         let files = client.get(&format!("/v1/playbooks/{id}/files")).ok()["files"].take();
-        let uploaded = client.json("POST", "/v1/playbooks", &json!({"files": files})).ok()["id"].take();
+        let upload = client.json("POST", "/v1/playbooks", &json!({"files": files}));
+        // An upgrade step: only the operator knows whether such a gateway sends text messages.
+        let needs_operator = |mistake: &Json| mistake["code"] == "unshared_opt_outs";
+        if upload.json()["mistakes"].as_array().is_some_and(|mistakes| mistakes.iter().all(needs_operator)) {
+            continue;
+        }
+        let uploaded = upload.ok()["id"].take();
         let uploaded = uploaded.as_str().expect("an id");
         let [mut stored, compiled] =
             [id, uploaded].map(|id| client.get(&format!("/v1/playbooks/{id}")).ok()["document"].take());

@@ -87,7 +87,8 @@ fn messages_that_either_release_has_parked_leave_after_finalising() {
 /// Returns once both nodes have it.
 pub fn publish(fleet: &Fleet, dir: &Path) {
     let server = fleet.node(NEW).server();
-    rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--server", server])
+    let dir = dir.to_str().unwrap();
+    rapport(&["playbook", "apply", dir, "--no-preflight", "--accept-breaks", "--server", server])
         .assert_success();
     let active = |ix| fleet.node(ix).client().get("/v1/cluster").ok()["playbook"].take();
     until("both nodes to have the playbook", || (active(OLD) == active(NEW)).then_some(()));

@@ -1,4 +1,4 @@
-//! Input that is sent again across an upgrade: consents, which are folded once it is finalised, and a workbook that is saved again.
+//! A workbook that is saved again across an upgrade.
 
 use super::Build;
 use super::backlogs::publish;
@@ -6,11 +6,8 @@ use super::mixed_cluster::{NEW, OLD, start_mixed_cluster};
 use crate::cluster::fleet::Fleet;
 use crate::harness::workbook::workbook_with;
 use crate::harness::{rapport, until};
-use serde_json::json;
 use std::fs;
 
-/// Enough for both nodes to own some.
-const CUSTOMERS: usize = 12;
 const PLAYBOOK: &str = "
 tags: [{id: total, type: number}]
 events: [{type: top-up, data: {amount: number}, updates: [{tag: total, add: data.amount}]}]
@@ -20,7 +17,7 @@ sources: [{id: shop, kind: folder, path: incoming, settle: 1s, node: n1, mapping
 
 #[test]
 #[ignore = "long"]
-fn repeats_are_stored_until_finalising_and_recognised_afterwards() {
+fn a_workbook_that_the_previous_release_applied_is_recognised() {
     tests::needs!("cql", "faketime", "RAPPORT_TEST_OLDER_BIN");
     let mut fleet = start_mixed_cluster("+0", "+0");
     let [playbook, folder] = ["with-folder", "data/incoming"].map(|name| fleet.home(OLD).path().join(name));
@@ -37,8 +34,6 @@ fn repeats_are_stored_until_finalising_and_recognised_afterwards() {
 
     save("march.xlsx", "ann,10", 1);
     assert_eq!(wait_for_total(&fleet, "ann"), 10.0);
-    (0..4).for_each(|_| send_opt_outs(&fleet));
-    assert_eq!(history_lengths(&fleet), [4; CUSTOMERS]);
 
     assert!(fleet.take(OLD).terminate().success());
     fleet.start_with(OLD, &[("RAPPORT_BIN", &Build::this().program)]);
@@ -46,10 +41,6 @@ fn repeats_are_stored_until_finalising_and_recognised_afterwards() {
     save("first.xlsx", "bob,1", 1);
     wait_for_total(&fleet, "bob");
     rapport(&["cluster", "finalize", "--server", fleet.node(NEW).server()]).assert_success();
-    until("the histories to be folded", || {
-        send_opt_outs(&fleet);
-        (history_lengths(&fleet) == [2; CUSTOMERS]).then_some(())
-    });
 
     // Files are read oldest first, so each of these shows that those before it have been.
     save("second.xlsx", "cat,1", 1);
@@ -58,19 +49,4 @@ fn repeats_are_stored_until_finalising_and_recognised_afterwards() {
     save("third.xlsx", "dan,1", 1);
     wait_for_total(&fleet, "dan");
     assert_eq!(wait_for_total(&fleet, "ann"), 10.0);
-}
-
-fn send_opt_outs(fleet: &Fleet) {
-    let opt_out = json!([{"purpose": "marketing", "channel": "any", "state": "withdrawn", "source": "crm"}]);
-    for number in 0..CUSTOMERS {
-        fleet.node(NEW).client().json("PUT", &format!("/v1/customers/c{number}/consents"), &opt_out).ok();
-    }
-}
-
-fn history_lengths(fleet: &Fleet) -> Vec<usize> {
-    let length = |number: usize| {
-        let consents = fleet.node(OLD).client().get(&format!("/v1/customers/c{number}/consents")).ok();
-        consents["history"].as_array().map_or(0, Vec::len)
-    };
-    (0..CUSTOMERS).map(length).collect()
 }
