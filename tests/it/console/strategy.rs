@@ -98,6 +98,7 @@ fn a_strategist_switches_the_kpi_and_sees_what_would_change_before_publishing() 
     browser.check_page("what-if");
     assert_eq!(item(&client, "kpi/kpi")["active"], "clv");
 
+    browser.tick("I accept that customers lose what is marked above");
     browser.press("Publish");
     browser.see("Switch the KPI to Contracts");
     assert_eq!((browser.value("Growth"), browser.value("<script>Line")), ("100".into(), "5.5".into()));
