@@ -21,7 +21,7 @@ use std::path::Path;
 use workspace::Workspace;
 
 /// The version of the golden files.
-const RELEASED: ClusterVersion = ClusterVersion::V6;
+const RELEASED: ClusterVersion = ClusterVersion::V7;
 
 /// The lines of a golden file, each with its origin in the code for failure messages.
 type Inventory = BTreeMap<String, String>;

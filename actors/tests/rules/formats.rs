@@ -27,7 +27,7 @@ use storage::decision_chain::ChainLink;
 
 const GOLDEN: &str = "../tests/data/formats/bytes.txt";
 /// The last release's version. The golden file has its samples, and those of earlier versions.
-const RELEASED: ClusterVersion = ClusterVersion::V6;
+const RELEASED: ClusterVersion = ClusterVersion::V7;
 /// Decisions log the version of the time zone database, which changes with the dependencies.
 const SAMPLES_TZDB: &str = "2026e";
 
