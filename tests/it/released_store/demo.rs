@@ -116,6 +116,7 @@ fn the_demo_keyspace_of_0_6_0_opens_whole_and_replays() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_demo_store_of_0_7_0_opens_whole_and_replays() {
     check_embedded_with_playbook_ids("0.7.0");
 }
@@ -125,6 +126,18 @@ fn the_demo_store_of_0_7_0_opens_whole_and_replays() {
 fn the_demo_keyspace_of_0_7_0_opens_whole_and_replays() {
     tests::needs!("cql");
     check_keyspace("0.7.0");
+}
+
+#[test]
+fn the_demo_store_of_0_8_0_opens_whole_and_replays() {
+    check_embedded_with_playbook_ids("0.8.0");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_demo_keyspace_of_0_8_0_opens_whole_and_replays() {
+    tests::needs!("cql");
+    check_keyspace("0.8.0");
 }
 
 fn check_embedded_with_playbook_ids(release: &str) {

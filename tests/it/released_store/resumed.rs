@@ -105,6 +105,20 @@ fn open_work_in_the_keyspace_of_0_7_0_continues() {
     check_keyspace("0.7.0");
 }
 
+#[test]
+fn open_work_in_the_store_of_0_8_0_continues() {
+    tests::isolate!();
+    check_embedded("0.8.0");
+}
+
+#[test]
+#[ignore = "long"]
+fn open_work_in_the_keyspace_of_0_8_0_continues() {
+    tests::needs!("cql");
+    tests::isolate!();
+    check_keyspace("0.8.0");
+}
+
 fn check_embedded(release: &str) {
     let dir = released().join(format!("open-work-{release}"));
     check(&dir, "embedded", &embedded(&dir), NodeOptions::default());
