@@ -38,7 +38,8 @@ pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<It
     let mut last_decisions: BTreeMap<&str, &str> = BTreeMap::new();
     for fact in &facts {
         let text = |value: &'_ Json| value.as_str().map(str::len).is_some();
-        assert!(text(&fact["subject"]) && text(&fact["time"]) && text(&fact["position"]), "{fact}");
+        // The fact of an erased customer has no subject.
+        assert!(text(&fact["time"]) && text(&fact["position"]), "{fact}");
         let id = match fact["type"].as_str() {
             Some("rapport.decision") => &fact["data"]["decision_id"],
             Some("rapport.contact") if fact["data"]["state"] == "reserved" => &fact["data"]["contact_id"],

@@ -338,7 +338,7 @@ impl Week {
 
         self.check_prepaid("lapse_risk", |number, tags| {
             let risk = tags["lapse_risk"].as_f64();
-            if recharges::is_dormant(number, ALL_DAYS) || !has_consented(number) {
+            if recharges::is_dormant(number, ALL_DAYS) {
                 risk.is_none()
             } else if recharges::has_visibly_stopped(number, ALL_DAYS) {
                 risk > Some(0.8)
