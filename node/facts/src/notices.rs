@@ -75,8 +75,8 @@ pub async fn upgrade(core: &Core, canonical: &dyn Fn(&CustomerId) -> CustomerId)
         for number in 0..8 {
             let key = format!("tmf-notices-{}-{number}", hub.slot);
             let document = || Document::<Vec<HubNotice>>::new(&*core.store, &key);
-            for notice in document().get_or_default().await?.into_iter().filter(|notice| notice.hub == hub.id)
-            {
+            let Some(notices) = document().peek().await? else { continue };
+            for notice in notices.into_iter().filter(|notice| notice.hub == hub.id) {
                 let customers = notice.customers.iter().map(canonical).collect();
                 add(core, &hub, HubNotice { customers, ..notice }).await?;
             }

@@ -37,7 +37,8 @@ async fn upgrade(core: &Core) -> Result<(), Problem> {
         let document = |number: usize| {
             Document::<Vec<LegacyResource>>::new(&*core.store, &format!("tmf-{}-{number}", kind.0))
         };
-        let documents = try_join_all((0..32).map(|number| document(number).get())).await?;
+        // A request waits for this, and nothing writes them any more, so they are read without consensus.
+        let documents = try_join_all((0..32).map(|number| document(number).peek())).await?;
         for (number, resources) in documents.into_iter().enumerate() {
             let Some(resources) = resources else { continue };
             for old in resources {
