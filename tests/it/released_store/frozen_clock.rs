@@ -80,8 +80,7 @@ async fn compare(store: Arc<dyn Store>, owned: Handle, responses: &[RecordedResp
     let mut count = 0;
     for answer in responses {
         let Some(customer) = answer.exported() else { continue };
-        let at = answer.body["exported_at"].as_str().and_then(Timestamp::parse).expect("a time");
-        now_ms.store(at.ms(), Ordering::Relaxed);
+        now_ms.store(viewed_at(&answer.body).ms(), Ordering::Relaxed);
         let found = export(&region, customer).await;
         for part in ["view", "state"] {
             assert_same(&format!("{part} of {customer}"), &found[part], &answer.body[part]);
@@ -93,6 +92,15 @@ async fn compare(store: Arc<dyn Store>, owned: Handle, responses: &[RecordedResp
         detects_duplicates(&region).await;
     }
     assert_eq!(region.drain(5_000).await, 0);
+}
+
+/// A formula tag has the time of the view, which is a moment before that of the export.
+fn viewed_at(export: &Json) -> Timestamp {
+    let time = |text: &Json| text.as_str().and_then(Timestamp::parse);
+    let exported_at = time(&export["exported_at"]).expect("a time");
+    let tags = export["view"]["tags"].as_object().expect("tags").values();
+    let newest = tags.filter_map(|tag| time(&tag["as_of"])).max();
+    newest.filter(|at| (0..1_000).contains(&exported_at.since_ms(*at))).unwrap_or(exported_at)
 }
 
 async fn export(region: &Region, customer: &str) -> Json {
