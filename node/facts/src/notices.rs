@@ -8,6 +8,7 @@ use crate::feed_sender::FeedSender;
 use crate::hubs::{self, Hub};
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::digest::{SHA256, digest};
+use futures_util::future::try_join_all;
 use node_runtime::random::random;
 use node_runtime::store::kv::{Document, unreadable};
 use node_runtime::store::secret_key::SecretKey;
@@ -72,15 +73,17 @@ pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), St
 /// Migrates the notifications that earlier releases kept in eight documents for each hub.
 pub async fn upgrade(core: &Core, canonical: &dyn Fn(&CustomerId) -> CustomerId) -> Result<(), StoreError> {
     for hub in hubs::all(&*core.store).await? {
-        for number in 0..8 {
-            let key = format!("tmf-notices-{}-{number}", hub.slot);
-            let document = || Document::<Vec<HubNotice>>::new(&*core.store, &key);
-            let Some(notices) = document().peek().await? else { continue };
+        let document = |number: usize| {
+            Document::<Vec<HubNotice>>::new(&*core.store, &format!("tmf-notices-{}-{number}", hub.slot))
+        };
+        let documents = try_join_all((0..8).map(|number| document(number).peek())).await?;
+        for (number, notices) in documents.into_iter().enumerate() {
+            let Some(notices) = notices else { continue };
             for notice in notices.into_iter().filter(|notice| notice.hub == hub.id) {
                 let customers = notice.customers.iter().map(canonical).collect();
                 add(core, &hub, HubNotice { customers, ..notice }).await?;
             }
-            document().delete().await?;
+            document(number).delete().await?;
         }
     }
     Ok(())
